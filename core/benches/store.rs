@@ -58,7 +58,7 @@ fn with_changes(store: &Store, entries: u64) -> Store {
 }
 
 fn collect_delta(store: &Store, peer: &VersionVector) -> Delta<CellId, Value> {
-    let mut cut = store.cut(peer);
+    let mut cut = store.cut_delta(peer);
     let mut cells = Vec::new();
     while let Some(part) = cut.next_part(64, |_, _| 100, 65_536) {
         cells.extend(part.cells);

@@ -15,9 +15,10 @@ impl SuspiciousChar {
     ///
     /// `source` is the text from which the value was parsed. A character that it does not contain was written as an
     /// escape sequence, and is intended. So are the joiners and selectors that belong to non-Latin scripts and emoji.
-    pub fn hidden(value: &str, source: &str) -> Option<SuspiciousChar> {
+    pub fn find_invisible(value: &str, source: &str) -> Option<SuspiciousChar> {
         let previous = std::iter::once(' ').chain(value.chars());
-        let unjoined = value.chars().zip(previous).filter(|(char, previous)| previous.is_ascii() || !joins(*char));
+        let unjoined =
+            value.chars().zip(previous).filter(|(char, previous)| previous.is_ascii() || !is_joiner(*char));
         let mut hidden = unjoined.map(|(char, _)| char).filter(|char| is_hidden(*char));
         // Each distinct character is searched for once, which keeps the time linear.
         let mut escaped = std::collections::BTreeSet::new();
@@ -29,14 +30,15 @@ impl SuspiciousChar {
     pub fn in_identifier(value: &str, source: &str) -> Option<SuspiciousChar> {
         let breaks = ['\r', '\n'].into_iter().filter(|char| value.contains(*char));
         let ends = [value.chars().next(), value.chars().next_back()].into_iter().flatten();
-        let quotes =
-            ends.filter(|char| is_double_quote(*char)).chain(SuspiciousChar::enclosing(value).map(|quote| quote.0));
-        SuspiciousChar::hidden(value, source)
+        let quotes = ends
+            .filter(|char| is_double_quote(*char))
+            .chain(SuspiciousChar::find_enclosing_quote(value).map(|quote| quote.0));
+        SuspiciousChar::find_invisible(value, source)
             .or_else(|| breaks.chain(quotes).find(|char| source.contains(*char)).map(SuspiciousChar))
     }
 
     /// The opening quote of a value that begins and ends with typographic quotes.
-    pub fn enclosing(value: &str) -> Option<SuspiciousChar> {
+    pub fn find_enclosing_quote(value: &str) -> Option<SuspiciousChar> {
         let mut chars = value.chars();
         let (first, last) = (chars.next()?, chars.next_back()?);
         (is_curly_quote(first) && is_curly_quote(last)).then_some(SuspiciousChar(first))
@@ -49,7 +51,7 @@ impl SuspiciousChar {
     }
 
     /// The first suspect of any kind in text that is already known to be invalid.
-    pub fn in_invalid(text: &str) -> Option<SuspiciousChar> {
+    pub fn in_invalid_text(text: &str) -> Option<SuspiciousChar> {
         SuspiciousChar::in_identifier(text, text)
             .or_else(|| text.chars().find(|char| is_quote(*char)).map(SuspiciousChar))
     }
@@ -57,7 +59,7 @@ impl SuspiciousChar {
 
 /// Adds the likely cause to the message about an unknown key or name.
 pub fn explain_name(name: &str, message: String) -> String {
-    match SuspiciousChar::in_invalid(name) {
+    match SuspiciousChar::in_invalid_text(name) {
         Some(suspect) => format!("{message} (the name contains {suspect})"),
         None => message,
     }
@@ -100,7 +102,9 @@ fn outside_strings(line: &str) -> Option<char> {
             (None, '"' | '\'') => open = Some(char),
             (None, _) if is_hidden(char) || is_quote(char) || is_lookalike(char) => return Some(char),
             (Some('"'), '\\') => _ = chars.next(),
-            (Some(quote), _) if char == quote => (open, closing) = (None, closing.filter(|_| is_followed(&chars))),
+            (Some(quote), _) if char == quote => {
+                (open, closing) = (None, closing.filter(|_| is_followed_by_text(&chars)))
+            }
             (Some(_), _) if is_quote(char) => closing = Some(char),
             _ => {}
         }
@@ -109,7 +113,7 @@ fn outside_strings(line: &str) -> Option<char> {
 }
 
 /// Whether text follows a string directly. Then its closing quote was meant to open the next string.
-fn is_followed(rest: &std::str::Chars<'_>) -> bool {
+fn is_followed_by_text(rest: &std::str::Chars<'_>) -> bool {
     rest.as_str().starts_with(char::is_alphanumeric)
 }
 
@@ -118,7 +122,7 @@ fn is_hidden(char: char) -> bool {
 }
 
 /// Joiners, variation selectors and emoji tags.
-fn joins(char: char) -> bool {
+fn is_joiner(char: char) -> bool {
     matches!(char, '\u{200c}' | '\u{200d}' | '\u{180b}'..='\u{180f}' | '\u{fe00}'..='\u{fe0f}' | '\u{e0020}'..='\u{e01ef}')
 }
 

@@ -41,7 +41,7 @@ pub(crate) fn from_cbor<T: for<'b> minicbor::Decode<'b, ()>>(bytes: &[u8]) -> Re
 /// Copies the fields of `old` that this build does not know into `new`, so that an edit preserves what a newer build
 /// wrote. `known` is `old` as re-encoded by this build. A value that is not a map is returned unchanged.
 pub(crate) fn with_unknown_fields(new: Vec<u8>, old: &[u8], known: &[u8]) -> Vec<u8> {
-    let (Some(mut fields), Some(old), Some(known)) = (entries(&new), entries(old), entries(known)) else {
+    let (Some(mut fields), Some(old), Some(known)) = (split_map(&new), split_map(old), split_map(known)) else {
         return new;
     };
     let before = fields.len();
@@ -53,13 +53,13 @@ pub(crate) fn with_unknown_fields(new: Vec<u8>, old: &[u8], known: &[u8]) -> Vec
 }
 
 /// The encoded value of one field of a map.
-pub(crate) fn field(map: &[u8], key: u32) -> Option<&[u8]> {
-    entries(map)?.remove(&key)
+pub(crate) fn find_field(map: &[u8], key: u32) -> Option<&[u8]> {
+    split_map(map)?.remove(&key)
 }
 
 /// A copy of a map in which one field has this encoded value.
 pub(crate) fn with_field(map: &[u8], key: u32, value: &[u8]) -> Option<Vec<u8>> {
-    let mut fields = entries(map)?;
+    let mut fields = split_map(map)?;
     fields.insert(key, value);
     Some(encode_map(fields))
 }
@@ -76,9 +76,9 @@ fn encode_map(fields: BTreeMap<u32, &[u8]>) -> Vec<u8> {
 }
 
 /// Splits a map with integer keys into its fields, without decoding their values.
-fn entries(bytes: &[u8]) -> Option<BTreeMap<u32, &[u8]>> {
+fn split_map(bytes: &[u8]) -> Option<BTreeMap<u32, &[u8]>> {
     let mut d = Decoder::new(bytes);
-    let len = map(&mut d).ok()?;
+    let len = read_map_len(&mut d).ok()?;
     let mut entries = BTreeMap::new();
     for _ in 0..len {
         let key = d.u32().ok()?;
@@ -133,20 +133,20 @@ pub(crate) fn decode_with<'b, T>(
 }
 
 /// The length of a definite array of at most `max` items.
-pub(crate) fn array(d: &mut Decoder<'_>, max: usize) -> Result<usize, WireFault> {
+pub(crate) fn read_array_len(d: &mut Decoder<'_>, max: usize) -> Result<usize, WireFault> {
     check_len(d.array()?, max)
 }
 
 /// An array of exactly `len` items.
-pub(crate) fn tuple(d: &mut Decoder<'_>, len: usize) -> Result<(), WireFault> {
-    match array(d, len)? {
+pub(crate) fn expect_array_len(d: &mut Decoder<'_>, len: usize) -> Result<(), WireFault> {
+    match read_array_len(d, len)? {
         found if found == len => Ok(()),
         _ => Err(WireFault("an array has the wrong length")),
     }
 }
 
 /// The length of a definite map of at most 256 entries.
-pub(crate) fn map(d: &mut Decoder<'_>) -> Result<usize, WireFault> {
+pub(crate) fn read_map_len(d: &mut Decoder<'_>) -> Result<usize, WireFault> {
     check_len(d.map()?, 256)
 }
 
@@ -157,7 +157,7 @@ pub(crate) fn list<'b, T>(
     max: usize,
     mut item: impl FnMut(&mut Decoder<'b>) -> Result<T, WireFault>,
 ) -> Result<Vec<T>, WireFault> {
-    let len = array(d, max)?;
+    let len = read_array_len(d, max)?;
     let mut items = Vec::with_capacity(len.min(256));
     for _ in 0..len {
         items.push(item(d)?);
@@ -166,23 +166,23 @@ pub(crate) fn list<'b, T>(
 }
 
 /// A byte string of exactly `N` bytes.
-pub(crate) fn fixed<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8; N], WireFault> {
+pub(crate) fn read_byte_array<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8; N], WireFault> {
     d.bytes()?.try_into().map_err(|_| WireFault("a byte string has the wrong length"))
 }
 
 /// A text of at most `max` bytes.
-pub(crate) fn text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireFault> {
+pub(crate) fn read_text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireFault> {
     let text = d.str()?;
     if text.len() > max { Err(WireFault("a string is too long")) } else { Ok(text) }
 }
 
 /// Reads a map with integer keys; `field` reads the keys that it knows and returns false for the others, which are
 /// skipped.
-pub(crate) fn fields<'b>(
+pub(crate) fn read_fields<'b>(
     d: &mut Decoder<'b>,
     mut field: impl FnMut(u32, &mut Decoder<'b>) -> Result<bool, WireFault>,
 ) -> Result<(), WireFault> {
-    for _ in 0..map(d)? {
+    for _ in 0..read_map_len(d)? {
         let key = d.u32()?;
         if !field(key, d)? {
             d.skip()?;

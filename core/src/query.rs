@@ -17,7 +17,7 @@ use crate::wire::query;
 
 /// The maximum size of a request. A section of the settings must fit. Builds without replicated settings accept only
 /// 16 KiB.
-pub const MAX_QUESTION_BYTES: usize = 128 << 10;
+pub const MAX_QUERY_BYTES: usize = 128 << 10;
 /// The maximum size of a response.
 pub const MAX_ANSWER_BYTES: usize = 512 << 10;
 
@@ -54,11 +54,11 @@ impl QueryParty<'_> {
     ///
     /// # Errors
     /// [`Reject::NotAdmitted`] if the node is not a member, or [`Reject::Oversized`] if the request is too long.
-    pub fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<(Vec<u8>, Nonce), Reject> {
-        if question.len() > MAX_QUESTION_BYTES {
+    pub fn encode_request(&self, member: NodeId, kind: &str, request: &[u8]) -> Result<(Vec<u8>, Nonce), Reject> {
+        if request.len() > MAX_QUERY_BYTES {
             return Err(Reject::Oversized);
         }
-        self.seal(member, Purpose::Query, query::encode_question(kind, question))
+        self.seal_frame(member, Purpose::Query, query::encode_request(kind, request))
     }
 
     /// Opens a query to this node. The caller must keep `replay` between calls, so that no query is accepted twice.
@@ -71,39 +71,45 @@ impl QueryParty<'_> {
             return Err(Reject::Unavailable);
         }
         let (from, packet) = self.open(frame, Purpose::Query, FRAME_WINDOW)?;
-        let (kind, question) = query::decode_question(&packet.body)?;
-        if question.len() > MAX_QUESTION_BYTES {
+        let (kind, request) = query::decode_request(&packet.body)?;
+        if request.len() > MAX_QUERY_BYTES {
             return Err(Reject::Oversized);
         }
         replay.lower_origin(self.view.booted);
         replay.check_packet(&packet, self.now)?;
-        Ok(Query { from, kind, question, nonce: packet.nonce })
+        Ok(Query { from, kind, question: request, nonce: packet.nonce })
     }
 
     /// Builds the response frame for a query, with either a body or an error message.
     ///
     /// # Errors
-    /// As for [`QueryParty::ask`].
-    pub fn answer(&self, query: &Query, answer: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
-        if answer.map_or_else(str::len, <[u8]>::len) > MAX_ANSWER_BYTES {
+    /// As for [`QueryParty::encode_request`].
+    pub fn encode_response(&self, query: &Query, response: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
+        if response.map_or_else(str::len, <[u8]>::len) > MAX_ANSWER_BYTES {
             return Err(Reject::Oversized);
         }
-        let (frame, _) = self.seal(query.from, Purpose::QueryAnswer, query::encode_answer(&query.nonce, answer))?;
+        let (frame, _) =
+            self.seal_frame(query.from, Purpose::QueryAnswer, query::encode_response(&query.nonce, response))?;
         Ok(frame)
     }
 
-    /// Opens the answer of `member` to the query with the nonce `asked`.
+    /// Opens the answer of `member` to the query with the nonce `request_nonce`.
     ///
     /// # Errors
     /// Returns the reason for rejecting the frame. An error reported by the member is the inner `Err`.
-    pub fn read_answer(&self, member: NodeId, asked: Nonce, frame: &[u8]) -> Result<Result<Vec<u8>, String>, Reject> {
+    pub fn read_response(
+        &self,
+        member: NodeId,
+        request_nonce: Nonce,
+        frame: &[u8],
+    ) -> Result<Result<Vec<u8>, String>, Reject> {
         // The response repeats our nonce, which proves freshness regardless of clock skew.
         let (from, packet) = self.open(frame, Purpose::QueryAnswer, Duration::MAX)?;
-        let (answers, answer) = query::decode_answer(&packet.body)?;
-        if (from, answers) == (member, asked) { Ok(answer) } else { Err(Reject::Mismatched) }
+        let (answers, response) = query::decode_response(&packet.body)?;
+        if (from, answers) == (member, request_nonce) { Ok(response) } else { Err(Reject::Mismatched) }
     }
 
-    fn seal(&self, member: NodeId, purpose: Purpose, body: Vec<u8>) -> Result<(Vec<u8>, Nonce), Reject> {
+    fn seal_frame(&self, member: NodeId, purpose: Purpose, body: Vec<u8>) -> Result<(Vec<u8>, Nonce), Reject> {
         let pinned = self.view.pinned.get(&member).filter(|peer| admission::may_speak(self.view, peer));
         let pinned = pinned.ok_or(Reject::NotAdmitted)?;
         let record = self.view.nodes.get(&member);
@@ -142,3 +148,7 @@ impl QueryParty<'_> {
         if packet.incarnation < known { Err(Reject::Superseded) } else { Ok((peer.node, packet)) }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::MAX_QUERY_BYTES as MAX_QUESTION_BYTES;

@@ -39,7 +39,7 @@ pub fn config(cluster: &str, name: &str, scheme: &str) -> Config {
 }
 
 /// A node, as an operator describes it to a peer that is to pin it.
-pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
+pub fn peer_info(keys: &IdentityKeys, config: &Config) -> PeerInfo {
     PeerInfo {
         node: keys.node(),
         gossip_key: keys.gossip_key(),
@@ -51,7 +51,7 @@ pub fn peer(keys: &IdentityKeys, config: &Config) -> PeerInfo {
 
 /// Performs slow work immediately. A password is its own hash, logout tokens are always delivered, and other servers
 /// are unreachable. For decisions without a replica, a majority arbitrates new codes and every claim is granted.
-pub fn work(work: Work) -> WorkResult {
+pub fn perform_work(work: Work) -> WorkResult {
     match work {
         Work::VerifyPassword { password, hash } => WorkResult::Verified { matches: *password == hash, hash },
         Work::HashPassword { password } => WorkResult::Hashed(password.to_string()),
@@ -79,22 +79,28 @@ pub fn write(disk: &mut Disk, batch: Vec<Row>) {
 }
 
 /// The rows of a disk, as a node reads them when it starts.
-pub fn rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
+pub fn disk_rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
     disk.iter().map(|((table, key), value)| Row { table: *table, key: key.clone(), value: Some(value.clone()) })
 }
 
 /// The rows that are left when a disk is lost: the pinned peers and the import record, which real nodes keep in files
 /// beside the identity.
-pub fn after_loss(disk: &Disk) -> Disk {
+pub fn disk_after_loss(disk: &Disk) -> Disk {
     let kept = disk.iter().filter(|((table, _), _)| matches!(table, Table::Pinned | Table::Imports));
     kept.map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 /// A disk on which these peers are pinned, and nothing else is stored.
-pub fn pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
+pub fn disk_with_pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
     let row = |PeerInfo { node, gossip_key, kem_key, address, terms: _ }: PeerInfo| {
         let peer = PinnedPeer::new(node, gossip_key, kem_key, address);
-        ((Table::Pinned, node.0.to_vec()), row::pinned(&peer))
+        ((Table::Pinned, node.0.to_vec()), row::encode_pinned(&peer))
     };
     peers.into_iter().map(row).collect()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    disk_after_loss as after_loss, disk_rows as rows, disk_with_pins as pins, peer_info as peer, perform_work as work,
+};

@@ -8,11 +8,11 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
 /// Everything except the unreserved characters (RFC 3986, section 2.3).
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const ESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Percent-encodes a path segment or a query value. A space becomes `%20`, never a plus sign.
 pub fn encode(text: &str) -> String {
-    utf8_percent_encode(text, ESCAPED).to_string()
+    utf8_percent_encode(text, ESCAPED_CHARACTERS).to_string()
 }
 
 /// Appends parameters that are already encoded to the query, and leaves the rest of the URI unchanged.
@@ -57,7 +57,7 @@ pub fn without_default_port<'a>(scheme: &str, authority: &'a str) -> &'a str {
 pub(crate) fn authority_or_scheme(uri: &str) -> &str {
     let (scheme, rest) = uri.split_once(':').unwrap_or((uri, ""));
     let host = rest.strip_prefix("//").and_then(|rest| rest.split(['/', '?']).next());
-    let is_web = Components::parse(uri).is_some_and(|uri| uri.default_port().is_some());
+    let is_web = UriComponents::parse(uri).is_some_and(|uri| uri.default_port().is_some());
     match host.filter(|host| !host.is_empty()) {
         Some(host) if is_web => host,
         Some(host) => &uri[..scheme.len() + "://".len() + host.len()],
@@ -94,7 +94,7 @@ pub(crate) fn domain_and_origin(issuer: &str) -> Option<(String, String)> {
 
 /// The components of a URI (RFC 3986, section 3), as written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Components<'a> {
+pub(crate) struct UriComponents<'a> {
     pub scheme: &'a str,
     /// The user information with its `@`; usually empty.
     pub user: &'a str,
@@ -106,19 +106,19 @@ pub(crate) struct Components<'a> {
     pub suffix: &'a str,
 }
 
-impl<'a> Components<'a> {
+impl<'a> UriComponents<'a> {
     /// `None` if the text has no scheme.
-    pub fn parse(uri: &'a str) -> Option<Components<'a>> {
+    pub fn parse(uri: &'a str) -> Option<UriComponents<'a>> {
         let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
         let (rest, suffix) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
         let Some(rest) = rest.strip_prefix("//") else {
-            return Some(Components { scheme, user: "", host: None, port: None, path: rest, suffix });
+            return Some(UriComponents { scheme, user: "", host: None, port: None, path: rest, suffix });
         };
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, place) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
         let split = place.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
         let (host, port) = split.map_or((place, None), |(host, port)| (host, Some(port)));
-        Some(Components { scheme, user, host: Some(host), port, path, suffix })
+        Some(UriComponents { scheme, user, host: Some(host), port, path, suffix })
     }
 
     /// The default port of the scheme; `None` unless it is http or https.
@@ -130,8 +130,8 @@ impl<'a> Components<'a> {
 
 /// The normal form of an http or https URL (RFC 3986, sections 6.2.2 and 6.2.3), for comparison only. `None` for any
 /// other text. An internationalized host is not converted, because that mapping is not part of RFC 3986.
-pub fn normalized(url: &str) -> Option<String> {
-    let url = Components::parse(url)?;
+pub fn normalize_url(url: &str) -> Option<String> {
+    let url = UriComponents::parse(url)?;
     let (default_port, host) = (url.default_port()?, url.host.filter(|host| !host.is_empty())?);
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')?.parse::<core::net::Ipv6Addr>().ok());
     let host = match address {
@@ -147,7 +147,7 @@ pub fn normalized(url: &str) -> Option<String> {
 /// Whether two texts are identical, or are http or https URLs with the same [normal form](normalized). Redirect URIs
 /// and the claims of a JWT must not be compared in this way.
 pub fn are_equivalent(one: &str, other: &str) -> bool {
-    one == other || normalized(one).is_some_and(|one| Some(one) == normalized(other))
+    one == other || normalize_url(one).is_some_and(|one| Some(one) == normalize_url(other))
 }
 
 /// Decodes unreserved characters, and writes all other escapes in upper case. `None` if an escape is malformed.
@@ -156,7 +156,7 @@ fn with_normal_escapes(text: &str) -> Option<String> {
     let mut normal = pieces.next()?.to_owned();
     for piece in pieces {
         let digits = piece.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
-        normal.extend(percent_encode(&[u8::from_str_radix(digits, 16).ok()?], ESCAPED));
+        normal.extend(percent_encode(&[u8::from_str_radix(digits, 16).ok()?], ESCAPED_CHARACTERS));
         normal.push_str(&piece[2..]);
     }
     Some(normal)
@@ -180,7 +180,7 @@ fn without_dot_segments(path: &str) -> String {
 
 /// The normal form of a URL without its query and fragment (RFC 9449, section 4.3).
 pub(crate) fn dpop_target(address: &str) -> Option<String> {
-    normalized(address.split(['?', '#']).next()?)
+    normalize_url(address.split(['?', '#']).next()?)
 }
 
 /// The host that identifies a sector. Pairwise subjects are derived from it, so the result must never change.
@@ -192,7 +192,7 @@ pub(crate) fn sector_host(address: &str) -> Option<&str> {
 }
 
 /// Returns true if any program on the browser's machine could receive this address: a loopback address, or a private-use scheme.
-pub fn is_on_this_machine(uri: &str) -> bool {
+pub fn is_loopback_or_private_scheme(uri: &str) -> bool {
     let Some((scheme, rest)) = split_scheme(uri) else { return true };
     let authority = rest.trim_start_matches('/').split(['/', '?', '#']).next().unwrap_or_default();
     let host = match authority.strip_prefix('[') {
@@ -232,6 +232,10 @@ fn is_scheme(scheme: &str) -> bool {
     bytes.next().is_some_and(|first| first.is_ascii_alphabetic())
         && bytes.all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{is_loopback_or_private_scheme as is_on_this_machine, normalize_url as normalized};
 
 #[cfg(test)]
 mod tests {

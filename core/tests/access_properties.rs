@@ -62,7 +62,7 @@ impl RandomState {
         let (app, codes) = (self.once_in(3), self.once_in(4));
         self.set("eva", app.then_some(&Authenticator { sub: EVA, secret: [1; 20], added: NOW, resets: None }));
         self.set("eva", codes.then_some(&RecoveryCodes { sub: EVA, hashes: Vec::new(), resets: None }));
-        let disabled = if self.once_in(8) { status::denied() } else { status::reinstated() };
+        let disabled = if self.once_in(8) { status::denied_value() } else { status::reinstated_value() };
         let users: Collection = status::USERS;
         self.flow.world.put_value(users, "eva", disabled);
     }

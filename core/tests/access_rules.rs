@@ -10,7 +10,7 @@ use symbolon_core::admin::{
 use symbolon_core::config::{Config, Without};
 use symbolon_core::login::LogIn;
 use symbolon_core::oauth::{
-    Authorization, Authorize, ClientRequest, Form, GrantedTokens, IssueToken, TokenReply, challenge,
+    Authorization, Authorize, ClientRequest, Form, GrantedTokens, IssueToken, TokenReply, pkce_challenge,
 };
 use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTIONS, Value};
@@ -265,7 +265,7 @@ impl Fixture {
         let query = format!(
             "client_id={}&response_type=code&scope=openid&code_challenge={}&code_challenge_method=S256",
             self.app,
-            challenge(VERIFIER)
+            pkce_challenge(VERIFIER)
         );
         self.cluster.ask(index, Authorize::new(&query, Some(cookie.to_owned().into())))
     }

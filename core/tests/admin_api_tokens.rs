@@ -178,7 +178,7 @@ fn accepting_a_backup_ends_its_tokens() {
     cluster.run_ms(2_000);
     (0..2).for_each(|index| cluster.kill(index));
     let meta: Row =
-        testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+        testkit::disk_rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
     let restored = meta.mark_restored(cluster.now(0).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
     cluster.boot(0).expect("an intact disk");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::apply::{self, ApplySteps, Object, Plan, Run};
+use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject, Plan};
 use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
 use symbolon_core::admin::*;
 use symbolon_core::config::Config;
@@ -57,7 +57,8 @@ impl Fixture {
     }
 
     fn session(&self, user: &str, age_minutes: u64) -> Principal {
-        let (_, new) = self.read(|on| session::issue(on, user, on.state.user(user)?.sub, &["pwd"])).expect("a user");
+        let (_, new) =
+            self.read(|on| session::issue_session(on, user, on.state.user(user)?.sub, &["pwd"])).expect("a user");
         let authenticated = new.authenticated.before(Duration::from_secs(60 * age_minutes));
         Principal::Session(Arc::new(Session { authenticated, ..new }))
     }
@@ -69,13 +70,13 @@ impl Fixture {
         Actor::ApiToken(self.0.nodes[0].view.token_access(&created.id).expect("a token").into()).into()
     }
 
-    fn plan(&self, run: &Run, object: Object) -> Plan {
+    fn plan(&self, run: &ApplyRun, object: DesiredObject) -> Plan {
         self.read(|on| apply::plan(on, run, &[object])).expect("a plan")
     }
 
     /// Applies one object with the operator's plan, so that only the commit can refuse it. The caller's own plan must
     /// predict the result.
-    fn apply(&mut self, caller: &Principal, name: &str, force: bool, object: impl Fn() -> Object) -> Verdict {
+    fn apply(&mut self, caller: &Principal, name: &str, force: bool, object: impl Fn() -> DesiredObject) -> Verdict {
         let problem = self.plan(&run(caller.actor(), name, force), object()).problems.pop();
         let run = run(Actor::Operator, name, force);
         let steps = self.plan(&run, object()).steps.into_iter().filter(|(index, _)| index.is_some());
@@ -86,12 +87,12 @@ impl Fixture {
     }
 }
 
-fn run(actor: Actor, name: &str, force: bool) -> Run {
-    Run { configuration: name.into(), actor, adopt: force, delete: false, overwrite: force, same_users: false }
+fn run(actor: Actor, name: &str, force: bool) -> ApplyRun {
+    ApplyRun { configuration: name.into(), actor, adopt: force, delete: false, overwrite: force, same_users: false }
 }
 
-fn object(kind: ObjectKind, name: &'static str, fields: Json) -> impl Fn() -> Object {
-    move || Object::new(kind, name, fields.as_object().cloned())
+fn object(kind: ObjectKind, name: &'static str, fields: Json) -> impl Fn() -> DesiredObject {
+    move || DesiredObject::new(kind, name, fields.as_object().cloned())
 }
 
 fn add(name: &str, groups: &[&str]) -> AddUser {
@@ -226,7 +227,7 @@ fn user_who_lost_a_factor_in_an_import_needs_an_enrolment_link() {
 fn plan_of_a_read_only_token_does_not_confirm_a_client_secret() {
     let f = &mut Fixture::new();
     let (reader, writer) = (f.token("plan", TokenRole::ReadOnly, &[]), f.token("ci", TokenRole::Admin, &[]));
-    let app = |secret: &str| Object {
+    let app = |secret: &str| DesiredObject {
         secrets: [("client_secret".to_owned(), Some(secret.repeat(8).into()))].into(),
         ..object(ObjectKind::App, "wiki", json!({ "for": "everyone" }))()
     };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use symbolon_core::crdt::{Incarnation, MAX_ARRIVALS, NodeId, ReplicaId};
 use symbolon_core::state::{
-    AppIndex, AppLine, ClientAuthMethod, Consent, CutoffSubject, CutoffVector, EntryId, ListedSession, Profile, Sub,
-    list_entry_id, listed_until,
+    AppIndex, ClientAuthMethod, Consent, CutoffSubject, CutoffVector, EntryId, ListedSession, Profile,
+    RefreshTokenListing, Sub, list_entry_id, listed_until,
 };
 use symbolon_core::time::Wall;
 
@@ -44,8 +44,8 @@ impl Fixture {
         let sid = std::array::from_fn(|_| self.random_below(256) as u8);
         self.sessions.push((number, sid));
         let (now, ends) = (self.world.now, self.world.now.after(Duration::from_secs(3600)));
-        let known = self.world.view.cutoffs(&Consent::subjects(&name(number), client));
-        let line = AppLine { client, sid, is_device: false, stays_connected }.write(now, ends, &known);
+        let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), client));
+        let line = RefreshTokenListing { client, sid, is_device: false, stays_connected }.write(now, ends, &known);
         self.world.view.entries.insert(listed_until(ends), list_entry_id(sub(number)), line);
     }
 
@@ -62,7 +62,7 @@ impl Fixture {
     fn cut_off(&mut self, subject: CutoffSubject<'_>) {
         let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
         let (expiry, number) = (self.world.now.after(Duration::from_secs(99_999)), self.drawn);
-        self.world.view.entries.insert(expiry, subject.entry(), CutoffVector::one(writer, number).write());
+        self.world.view.entries.insert(expiry, subject.entry(), CutoffVector::singleton(writer, number).write());
     }
 
     /// Applies a random operation to a random user.
@@ -71,7 +71,7 @@ impl Fixture {
         match self.random_below(14) {
             0 | 1 => self.add(number),
             2 => {
-                let known = self.world.view.cutoffs(&Consent::subjects(&name(number), app)).to_text();
+                let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), app)).to_text();
                 let consent = Consent { known, given: self.world.now, sub: Some(sub(number)), ..Consent::default() };
                 self.world.put(&Consent::id(&name(number), app), &consent);
             }
@@ -107,14 +107,14 @@ impl Fixture {
                 after = last.to_string();
                 found.extend(page.iter().map(ToString::to_string));
             }
-            assert_eq!(index.count(apps), found.len(), "{apps:?}");
+            assert_eq!(index.count_users(apps), found.len(), "{apps:?}");
             found.sort_unstable();
             assert_eq!(found, self.users_of(apps), "{apps:?}");
         }
         for ending in ["", "3"] {
             let (mut found, mut after) = (Vec::new(), String::new());
             loop {
-                let page = index.signed_in((view, now), |user| user.ends_with(ending), &after, 3);
+                let page = index.signed_in_users((view, now), |user| user.ends_with(ending), &after, 3);
                 let Some(last) = page.last() else { break };
                 after = last.to_string();
                 found.extend(page.iter().map(ToString::to_string));
@@ -137,12 +137,12 @@ fn sub(number: u64) -> Sub {
 #[test]
 fn index_matches_full_scan_after_random_operations() {
     let mut people = Fixture::new();
-    let mut index = AppIndex::of(&people.world.view, people.world.now);
+    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
     people.assert_matches(&mut index);
     for _ in 0..60 {
         (0..25).for_each(|_| people.random_step());
         people.assert_matches(&mut index);
-        people.assert_matches(&mut AppIndex::of(&people.world.view, people.world.now));
+        people.assert_matches(&mut AppIndex::from_view(&people.world.view, people.world.now));
     }
     assert!(people.users_of(&APPS[..1]).len() > 10, "somebody uses it");
     (0..100).for_each(|number| people.open_browser(number));
@@ -152,29 +152,29 @@ fn index_matches_full_scan_after_random_operations() {
 #[test]
 fn sign_in_replicated_before_its_user_is_indexed() {
     let mut people = Fixture::new();
-    let mut index = AppIndex::of(&people.world.view, people.world.now);
+    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
     people.sign_in(7, "wiki", false);
     people.assert_matches(&mut index);
-    assert_eq!(index.count(&["wiki"]), 0);
+    assert_eq!(index.count_users(&["wiki"]), 0);
     people.add(7);
     people.assert_matches(&mut index);
-    assert_eq!(index.count(&["wiki"]), 1);
+    assert_eq!(index.count_users(&["wiki"]), 1);
     let at = people.world.now.seconds();
-    assert_eq!(index.latest(&["wiki"]), Some(Wall::from_seconds(at)));
+    assert_eq!(index.latest_sign_in(&["wiki"]), Some(Wall::from_seconds(at)));
     assert_eq!(people.world.view.last_sign_in(&name(7)), Some(Wall::from_seconds(at)));
-    assert_eq!((index.latest(&["mail"]), people.world.view.last_sign_in("nobody")), (None, None));
+    assert_eq!((index.latest_sign_in(&["mail"]), people.world.view.last_sign_in("nobody")), (None, None));
 }
 
 #[test]
 fn index_stays_complete_when_arrival_log_overflows() {
     let mut people = Fixture::new();
     people.add(7);
-    let mut index = AppIndex::of(&people.world.view, people.world.now);
+    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
     people.sign_in(7, "wiki", false);
     let expiry = people.world.now.after(Duration::from_secs(99_999));
     for number in 0..=MAX_ARRIVALS as u128 {
         people.world.view.entries.insert(expiry, EntryId::token(number.to_be_bytes()), Default::default());
     }
     people.assert_matches(&mut index);
-    assert_eq!(index.count(&["wiki"]), 1);
+    assert_eq!(index.count_users(&["wiki"]), 1);
 }

@@ -242,9 +242,9 @@ fn identity_has_only_visible_groups_and_the_names_that_the_app_chose() {
         (json!({ "token_groups": [] }), "eva", vec![]),
     ] {
         let client = new_client(&fields).expect("valid fields");
-        let identity = AppIdentity::of(&view, &client, "eva").expect("she exists");
+        let identity = AppIdentity::for_user(&view, &client, "eva").expect("she exists");
         assert_eq!((identity.name, identity.display_name, Vec::from_iter(identity.groups)), (name, name, groups));
-        assert_eq!(AppIdentity::of(&view, &client, "unknown"), None);
+        assert_eq!(AppIdentity::for_user(&view, &client, "unknown"), None);
     }
 }
 
@@ -265,6 +265,6 @@ fn identity_omits_an_address_that_is_unverified_or_shared() {
     cluster.run_ms(20_000);
     let (view, client) = (cluster.nodes[0].view.clone(), stored(AppProtocol::Ldap));
     for (user, email) in [("own", Some("own@example.org")), ("unverified", None), ("first", None), ("second", None)] {
-        assert_eq!(AppIdentity::of(&view, &client, user).expect("the user exists").email, email, "{user}");
+        assert_eq!(AppIdentity::for_user(&view, &client, user).expect("the user exists").email, email, "{user}");
     }
 }

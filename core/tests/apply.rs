@@ -1,7 +1,9 @@
 //! Declarative configuration: the life cycles of objects, and the changes of administrators that a run preserves.
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::apply::{self, Action, ApplySteps, MAX_BATCH_STEPS, MAX_OBJECTS, Object, Plan, Run};
+use symbolon_core::admin::apply::{
+    self, Action, ApplyRun, ApplySteps, DesiredObject, MAX_BATCH_STEPS, MAX_OBJECTS, Plan,
+};
 use symbolon_core::admin::*;
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
@@ -30,34 +32,34 @@ fn make<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question
             Change::Put(cell, value) => world.put_value(cell.collection, &cell.id, value),
             Change::Remove(cell) => {
                 world.view.cells.remove(replica, &cell, Hlc::at(NOW));
-                world.view.note_aliases(&cell);
+                world.view.update_user_name_index(&cell);
             }
             _ => {}
         }
     }
 }
 
-fn run(flags: &str) -> Run {
+fn run(flags: &str) -> ApplyRun {
     let [adopt, delete, overwrite] = ["adopt", "delete", "overwrite"].map(|flag| flags.contains(flag));
     let configuration = if flags.contains("other") { "other" } else { "main" }.to_owned();
     let actor = if flags.contains("ada") { Actor::User("ada".into()) } else { Actor::Operator };
-    Run { configuration, actor, adopt, delete, overwrite, same_users: false }
+    ApplyRun { configuration, actor, adopt, delete, overwrite, same_users: false }
 }
 
 /// `files` maps `KIND/NAME` to the fields of each object.
-fn objects(files: &Json) -> Vec<Object> {
+fn objects(files: &Json) -> Vec<DesiredObject> {
     let object = |(id, fields): (&String, &Json)| {
         let (kind, name) = id.split_once('/').expect("KIND/NAME");
         let mut fields = fields.as_object().expect("fields").clone();
         let secret = fields.remove_entry("client_secret");
         let secrets = secret.map(|(key, secret)| (key, secret.as_str().map(|text| text.to_owned().into())));
-        let object = Object::new(ObjectKind::parse(kind).expect("a kind"), name, Some(fields));
-        Object { secrets: secrets.into_iter().collect(), ..object }
+        let object = DesiredObject::new(ObjectKind::parse(kind).expect("a kind"), name, Some(fields));
+        DesiredObject { secrets: secrets.into_iter().collect(), ..object }
     };
     files.as_object().expect("objects").iter().map(object).collect()
 }
 
-fn try_plan(world: &World, run: &Run, objects: &[Object]) -> Result<Plan, Refusal> {
+fn try_plan(world: &World, run: &ApplyRun, objects: &[DesiredObject]) -> Result<Plan, Refusal> {
     let on =
         Context { state: &world.view, known: &WorkResults::default(), now: world.reading(), crypto: &world.crypto };
     apply::plan(&on, run, objects)
@@ -68,10 +70,10 @@ fn plan(world: &World, files: &Json, flags: &str) -> Plan {
 }
 
 fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
-    let mut listed: Vec<Option<Object>> = objects(files).into_iter().map(Some).collect();
+    let mut listed: Vec<Option<DesiredObject>> = objects(files).into_iter().map(Some).collect();
     let steps = plan.steps.iter().map(|(index, step)| {
         let object = index.and_then(|index| listed[index].take());
-        (object.unwrap_or_else(|| Object::new(step.kind, &step.name, None)), step.digest.clone())
+        (object.unwrap_or_else(|| DesiredObject::new(step.kind, &step.name, None)), step.digest.clone())
     });
     ApplySteps { run: run(flags), steps: steps.collect() }
 }
@@ -91,8 +93,8 @@ fn apply(world: &mut World, files: &Json, flags: &str) -> Vec<&'static str> {
 #[track_caller]
 fn problem(world: &World, files: &Json, flags: &str) -> String {
     match plan(world, files, flags).problems.as_slice() {
-        [apply::Problem { refusal: Refusal::Invalid(invalid), .. }] => invalid.field.to_string(),
-        [apply::Problem { refusal: Refusal::NotFound { what, .. }, .. }] => (*what).to_owned(),
+        [apply::ApplyProblem { refusal: Refusal::Invalid(invalid), .. }] => invalid.field.to_string(),
+        [apply::ApplyProblem { refusal: Refusal::NotFound { what, .. }, .. }] => (*what).to_owned(),
         other => panic!("{other:?}"),
     }
 }
@@ -411,7 +413,8 @@ fn invalid_configurations_are_reported() {
     ] {
         assert_eq!(problem(&world, &files, ""), expected, "{files}");
     }
-    let many: Vec<Object> = (0..=MAX_OBJECTS).map(|_| Object::new(ObjectKind::Group, "g", None)).collect();
+    let many: Vec<DesiredObject> =
+        (0..=MAX_OBJECTS).map(|_| DesiredObject::new(ObjectKind::Group, "g", None)).collect();
     assert!(try_plan(&world, &run(""), &many).is_err());
     let groups: Json = (0..=MAX_BATCH_STEPS).map(|number| (format!("group/{number}"), json!({}))).collect();
     let batch = steps(&plan(&world, &groups, "other"), &groups, "other");

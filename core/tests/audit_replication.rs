@@ -15,7 +15,7 @@ use crate::common::cluster::{Cluster, FaultProfile, scope};
 
 fn entries(cluster: &Cluster, node: usize) -> BTreeSet<AuditKey> {
     let rows = cluster.nodes[node].disk.iter().filter(|((table, _), _)| *table == Table::Audit);
-    rows.filter_map(|(_, line)| AuditKey::of(0, line)).collect()
+    rows.filter_map(|(_, line)| AuditKey::from_encoded(0, line)).collect()
 }
 
 #[test]

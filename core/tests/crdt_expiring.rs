@@ -2,7 +2,7 @@
 //! comparison by epoch that finds what the fast path lost.
 
 use symbolon_core::crdt::{
-    Cursor, EPOCH_MS, Entry, Epoch, ExpiringMap, Fingerprint, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
+    ArrivalCursor, EPOCH_MS, Entry, Epoch, ExpiringMap, Fingerprint, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };
 use symbolon_core::time::Wall;
 
@@ -108,15 +108,15 @@ fn a_clock_that_steps_forward_and_back_revives_nothing() {
     set.insert(Wall(200), Item(2), Level(0));
     assert_eq!(set.purge(Wall(150)), [Item(1)], "the clock stepped forward");
     assert!(set.purge(Wall(50)).is_empty(), "and back");
-    assert_eq!(set.mark(), Wall(150));
-    assert!(set.is_expired_for_ever(Wall(100)) && set.is_expired_for_ever(Wall(150)));
-    assert!(!set.is_expired_for_ever(Wall(151)));
+    assert_eq!(set.purge_mark(), Wall(150));
+    assert!(set.is_permanently_expired(Wall(100)) && set.is_permanently_expired(Wall(150)));
+    assert!(!set.is_permanently_expired(Wall(151)));
     assert!(!set.insert(Wall(150), Item(3), Level(0)), "an item that expires at the mark has expired");
     assert!(!set.contains(&Item(3)));
     assert!(set.insert(Wall(151), Item(1), Level(0)), "an item with a later expiry is accepted");
 
-    let reborn = Set::new(set.mark());
-    assert!(reborn.is_expired_for_ever(Wall(100)), "the mark survives a restart");
+    let reborn = Set::new(set.purge_mark());
+    assert!(reborn.is_permanently_expired(Wall(100)), "the mark survives a restart");
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn item_is_kept_until_expiry_despite_clock_changes() {
                 }
             }
             for (who, expiry, item) in &told {
-                assert!(sets[*who].contains(item) || sets[*who].is_expired_for_ever(*expiry));
+                assert!(sets[*who].contains(item) || sets[*who].is_permanently_expired(*expiry));
             }
         }
     }
@@ -168,7 +168,7 @@ fn arrivals_are_followed_in_bounded_steps() {
     for at in 0..total {
         set.insert(Wall(1000 + at), Item(at), Level(0));
     }
-    let mut cursor = Cursor::default();
+    let mut cursor = ArrivalCursor::default();
     let mut followed = Vec::new();
     loop {
         let (items, next) = set.arrivals_since(cursor);
@@ -185,7 +185,7 @@ fn arrivals_are_followed_in_bounded_steps() {
     set.insert(Wall(5000), Item(total + 1), Level(0));
     set.purge(Wall(5));
     assert_eq!(set.arrivals_since(cursor).0, [(Wall(5000), Item(total + 1), Level(0))], "purged items are not sent");
-    assert!(set.arrivals_since(Cursor(u64::MAX)).0.is_empty());
+    assert!(set.arrivals_since(ArrivalCursor(u64::MAX)).0.is_empty());
 }
 
 #[test]
@@ -194,19 +194,20 @@ fn comparing_epochs_finds_items_that_the_fast_path_lost() {
     for _ in 0..100 {
         let (mut a, mut b) = (random_set(&mut rng), random_set(&mut rng));
         a.purge(Wall(rng.below(2 * EPOCH_MS as usize) as u64));
-        let mark = a.mark().max(b.mark());
+        let mark = a.purge_mark().max(b.purge_mark());
         // The second pass covers items that moved to a later epoch in the first one.
         for _ in 0..2 {
-            for span in a.differing_epochs(&b.epoch_digests(all), b.mark(), all) {
+            for span in a.differing_epochs(&b.epoch_digests(all), b.purge_mark(), all) {
                 assert!(span.1.start() > mark);
                 let (ours, theirs): (Vec<_>, Vec<_>) = (span_of(&a, span), span_of(&b, span));
                 merge(&mut a, theirs);
                 merge(&mut b, ours);
             }
         }
-        assert!(a.differing_epochs(&b.epoch_digests(all), b.mark(), all).is_empty());
-        let above =
-            |set: &Set| items(set).into_iter().filter(|(e, _, _)| Epoch::of(*e).start() > mark).collect::<Vec<_>>();
+        assert!(a.differing_epochs(&b.epoch_digests(all), b.purge_mark(), all).is_empty());
+        let above = |set: &Set| {
+            items(set).into_iter().filter(|(e, _, _)| Epoch::containing(*e).start() > mark).collect::<Vec<_>>()
+        };
         assert_eq!(above(&a), above(&b));
     }
 }

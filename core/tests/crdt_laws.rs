@@ -54,11 +54,11 @@ impl Model {
                 self.stores[who].remove(replica(who as u8, 1), &key, hlc(at));
             }
             Action::Send(from, to) => {
-                let delta = self.stores[from].cut(self.stores[to].vector()).delta();
+                let delta = self.stores[from].cut_delta(self.stores[to].vector()).delta();
                 self.merge(to, delta);
             }
             Action::Hold(from, to) => {
-                let delta = self.stores[from].cut(self.stores[to].vector()).delta();
+                let delta = self.stores[from].cut_delta(self.stores[to].vector()).delta();
                 self.flying = Some((to, delta));
             }
             Action::Land => {
@@ -119,13 +119,13 @@ fn assert_same(a: &Store, b: &Store, law: &str) {
 
 fn check_laws(scope: &Model) {
     for a in &scope.stores {
-        a.assert_sound();
+        a.assert_invariants();
         for b in &scope.stores {
             let ab = joined(a, &[b]);
             assert_same(&ab, &joined(b, &[a]), "merge commutes");
 
             let mut twice = ab.clone();
-            let again = twice.merge(b.cut(a.vector()).delta()).expect("an honest delta");
+            let again = twice.merge(b.cut_delta(a.vector()).delta()).expect("an honest delta");
             assert!(again.put.is_empty() && !again.advanced, "merge is idempotent");
 
             let mut full = a.clone();

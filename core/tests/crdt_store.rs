@@ -57,12 +57,12 @@ fn removed_while_c_is_away() -> (Store, Store, Store) {
 fn a_remove_reaches_a_member_that_was_away() {
     let (mut a, b, mut c) = removed_while_c_is_away();
     assert!(a.drop_empty(&[b.vector(), c.vector()]).is_empty(), "c has not acknowledged the remove");
-    assert!(!a.cut(c.vector()).is_full());
+    assert!(!a.cut_delta(c.vector()).is_full());
     sync(&c, &mut a);
     sync(&a, &mut c);
     assert_eq!(values(&c, ADA), [0; 0]);
     assert_eq!(a.drop_empty(&[b.vector(), c.vector()]), [ADA]);
-    assert!(!a.cut(c.vector()).is_full(), "a member that acknowledged the remove is above the GC floor");
+    assert!(!a.cut_delta(c.vector()).is_full(), "a member that acknowledged the remove is above the GC floor");
     sync(&c, &mut a);
     assert_eq!(a.len(), 1, "the dropped cell stays away though c still has it");
 }
@@ -77,7 +77,7 @@ fn a_member_that_was_away_beyond_the_horizon_resurrects_nothing() {
     c.write(replica(2, 1), BOB, Value(5), hlc(9));
     sync(&c, &mut a);
     assert_eq!(values(&a, ADA), [0; 0]);
-    let cut = a.cut(c.vector());
+    let cut = a.cut_delta(c.vector());
     assert!(cut.is_full());
     let changes = c.merge(cut.delta()).expect("honest");
     assert_eq!(changes.died, [ADA]);
@@ -85,7 +85,7 @@ fn a_member_that_was_away_beyond_the_horizon_resurrects_nothing() {
     assert!(c.floor().covers(a.floor()));
     sync(&c, &mut b);
     assert_eq!(live(&b), live(&c));
-    [&a, &b, &c].iter().for_each(|store| store.assert_sound());
+    [&a, &b, &c].iter().for_each(|store| store.assert_invariants());
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn removing_an_absent_key_consumes_no_dot() {
 fn a_cut_keeps_its_view_and_produces_its_parts_again() {
     let mut a = Store::new();
     fill(&mut a, 10, 1);
-    let mut cut = a.cut(&VersionVector::new());
+    let mut cut = a.cut_delta(&VersionVector::new());
     fill(&mut a, 10, 2);
     let mut parts = Vec::new();
     while let Some(part) = cut.next_part(4, |key, _| if key.0 == 5 { 100 } else { 10 }, 50) {
@@ -125,7 +125,7 @@ fn a_cut_keeps_its_view_and_produces_its_parts_again() {
 fn a_cut_for_an_equal_peer_is_empty_and_still_ends() {
     let mut a = Store::new();
     a.write(replica(0, 1), ADA, Value(1), hlc(1));
-    let mut cut = a.cut(a.vector());
+    let mut cut = a.cut_delta(a.vector());
     assert!(cut.is_empty());
     let part = cut.next_part(10, |_, _| 1, 10).expect("each cut has a last part");
     assert!(part.last && part.cells.is_empty());
@@ -140,7 +140,7 @@ fn a_delta_carries_what_changed_and_nothing_else() {
     sync(&a, &mut b);
     b.write(replica(1, 1), Key(7), Value(2), hlc(2));
     b.remove(replica(1, 1), &Key(9), hlc(2));
-    let cut = b.cut(a.vector());
+    let cut = b.cut_delta(a.vector());
     let keys: Vec<Key> = cut.delta().cells.into_iter().map(|(key, _)| key).collect();
     assert_eq!(keys, [Key(7), Key(9)]);
     assert_eq!((cut.cell_count(), cut.base()), (2, a.vector()));
@@ -199,9 +199,9 @@ fn dot_reused_for_two_keys_hides_neither() {
         let delta = Delta { cells: vec![(key, cell(1, 3))], vector, floor: VersionVector::new(), full: false };
         store.merge(delta).expect("each lie alone is well formed");
     }
-    store.assert_sound();
+    store.assert_invariants();
     let behind: VersionVector = [(replica(1, 1), 2), (replica(2, 1), 2)].into_iter().collect();
-    let keys: Vec<Key> = store.cut(&behind).delta().cells.into_iter().map(|(key, _)| key).collect();
+    let keys: Vec<Key> = store.cut_delta(&behind).delta().cells.into_iter().map(|(key, _)| key).collect();
     assert_eq!(keys, [ADA, BOB]);
 }
 
@@ -214,7 +214,7 @@ fn a_store_is_rebuilt_from_its_rows() {
     let rows = full_delta(&a);
     let loading = || rows.cells.iter().cloned().collect::<StoreLoader<_, _>>();
     let b = loading().finish(rows.vector.clone(), rows.floor.clone()).expect("our own rows");
-    b.assert_sound();
+    b.assert_invariants();
     assert_eq!(full_delta(&b), full_delta(&a));
     assert_eq!(b.root(), a.root());
     let torn = loading().finish(VersionVector::new(), VersionVector::new());
@@ -244,7 +244,7 @@ fn digests_are_equal_exactly_if_the_live_states_are() {
                 sync(&from, &mut states[who]);
             }
         }
-        assert_eq!(states[who].buckets(), states[who].recompute());
+        assert_eq!(states[who].buckets(), states[who].recompute_digests());
         shown.push(states[who].clone());
     }
     for a in &shown {
@@ -300,7 +300,7 @@ fn values_of_closed_incarnations_remain_until_overwritten() {
     a.drop_empty(&[b.vector()]);
     sync(&a, &mut late);
     assert_eq!(live(&late), live(&a));
-    late.assert_sound();
+    late.assert_invariants();
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
-use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
+use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::*;
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
@@ -85,8 +85,8 @@ fn use_link(cluster: &mut Cluster, index: usize, link: &Link) -> IssuedSession {
 
 fn promote_by_apply(cluster: &mut Cluster) {
     let (configuration, actor) = ("main".into(), Actor::Operator);
-    let run = Run { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
-    let object = Object::new(ObjectKind::User, "eva", json!({ "groups": [ADMINS] }).as_object().cloned());
+    let run = ApplyRun { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
+    let object = DesiredObject::new(ObjectKind::User, "eva", json!({ "groups": [ADMINS] }).as_object().cloned());
     let node = &cluster.nodes[0];
     let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let plan = apply::plan(&on, &run, std::slice::from_ref(&object)).expect("a plan");
@@ -135,7 +135,7 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
             heal(&mut cluster);
             assert!(cluster.nodes.iter().all(|node| !node.view.is_admin("eva")));
             let policies = Policies { two_factor: TwoFactorScope::Administrators, ..Policies::default() };
-            assert!(policies.covers(&cluster.nodes[0].view, "eva"), "apps still receive the group");
+            assert!(policies.applies_to_user(&cluster.nodes[0].view, "eva"), "apps still receive the group");
         }
         let own = at_provider(&mut cluster, 0, "eva", "it");
         assert!(is_admin(&cluster) && cluster.nodes[0].view.credential("eva").is_none());

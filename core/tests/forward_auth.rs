@@ -10,7 +10,9 @@ use symbolon_core::config::{
 };
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::request::{Context, Outcome, Question, Refusal, WorkResults};
-use symbolon_core::state::{AppOrigin, AppRule, Client, Group, Membership, SiteFault, SiteOrigin, normalized_origin};
+use symbolon_core::state::{
+    AppOrigin, AppRule, Client, Group, Membership, SiteLookupError, SiteOrigin, normalized_origin,
+};
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::Flow;
@@ -57,7 +59,7 @@ fn edit(cluster: &mut Cluster, index: usize, id: &str, profile: serde_json::Valu
     cluster.ask(index, EditClient { id: id.into(), profile }).expect("a valid edit");
 }
 
-fn owner(cluster: &Cluster, origin: &str) -> Result<String, SiteFault> {
+fn owner(cluster: &Cluster, origin: &str) -> Result<String, SiteLookupError> {
     cluster.nodes[0].view.app_at_site(&SiteOrigin::parse(origin).expect("an origin")).map(str::to_owned)
 }
 
@@ -107,7 +109,7 @@ fn origin_that_was_registered_twice_concurrently_is_served_by_no_app_until_one_r
     }
     cluster.split(0, 1, false);
     cluster.run_ms(20_000);
-    assert_eq!(owner(&cluster, "https://wiki.home.example"), Err(SiteFault::Contested));
+    assert_eq!(owner(&cluster, "https://wiki.home.example"), Err(SiteLookupError::Contested));
     edit(&mut cluster, 0, "one", json!({ "client_name": "still editable" }));
     edit(&mut cluster, 0, "one", json!({ "origins": ["one.home.example"] }));
     assert_eq!(owner(&cluster, "https://wiki.home.example").as_deref(), Ok("two"));
@@ -147,8 +149,8 @@ impl Site {
         forwarded.into_iter().chain(own).collect()
     }
 
-    fn check(&self, path: &str) -> Verdict {
-        self.ask(Check { app: "wiki".into(), headers: self.headers(path) })
+    fn check(&self, path: &str) -> ProxyVerdict {
+        self.ask(ForwardAuthCheck { app: "wiki".into(), headers: self.headers(path) })
     }
 
     fn store(&mut self, cookie: SiteCookie) {
@@ -158,7 +160,7 @@ impl Site {
 
     /// Opens a page, and returns the query of its callback.
     fn begin(&mut self, path: &str) -> String {
-        let Verdict::SignIn(cookie, location) = self.check(path) else { panic!("no redirect for {path}") };
+        let ProxyVerdict::SignIn(cookie, location) = self.check(path) else { panic!("no redirect for {path}") };
         self.store(cookie);
         let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
         let answer = self.ask(Authorize::new(&query(&location), Some(self.flow.cookie.clone().into())));
@@ -261,7 +263,7 @@ fn groups_header_is_bounded_and_keeps_the_groups_of_the_rule() {
     site.flow.world.put("wiki", &AppRule { groups: Some(["z".repeat(100)].into()), ..AppRule::default() });
     let query = site.begin("/");
     site.finish(&query).expect("she is in the group");
-    let Verdict::Session(user) = site.check("/") else { panic!("she is signed in") };
+    let ProxyVerdict::Session(user) = site.check("/") else { panic!("she is signed in") };
     assert!(
         user.lacks_groups && (MAX_REMOTE_GROUPS_BYTES - 101..=MAX_REMOTE_GROUPS_BYTES).contains(&user.groups.len())
     );

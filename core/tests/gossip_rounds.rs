@@ -80,7 +80,7 @@ fn rounds_continue_only_while_they_make_progress() {
 
     let news = |gossip: &mut Gossip| {
         gossip.push_within(Duration::ZERO, Tick(0));
-        assert!(gossip.due(&view, records_of(&view), false, Tick(0)).is_empty(), "a round is in flight");
+        assert!(gossip.due_peers(&view, records_of(&view), false, Tick(0)).is_empty(), "a round is in flight");
     };
     assert!(round(&mut gossip, &view, &view, news), "what is new here by now waits for nothing");
     assert!(!goes_on(&mut gossip), "once");

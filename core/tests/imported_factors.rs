@@ -28,7 +28,7 @@ fn with_totp(name: &str, key: &TotpKey) -> ImportUser {
     let (digits, period_s) = (key.digits, key.period_s);
     let factors = move |on: &Context<'_>, name: &str, sub: Sub| {
         let source = SourceTotp { secret: &secret, algorithm: &algorithm, digits, period_s };
-        imported::authenticator(on, name, sub, source).expect("supported parameters")
+        imported::import_authenticator(on, name, sub, source).expect("supported parameters")
     };
     ImportUser { factors: Box::new(factors), ..user(name, None) }
 }
@@ -146,7 +146,7 @@ fn with_passkey(name: &str, key: &SoftwareKey, is_second_factor: bool) -> Import
             is_second_factor,
             is_synced: false,
         };
-        imported::passkeys(on, name, sub, &[source]).changes
+        imported::import_passkeys(on, name, sub, &[source]).changes
     };
     ImportUser { factors: Box::new(factors), ..user(name, None) }
 }
@@ -214,7 +214,7 @@ fn unusable_factors_are_reported_and_store_nothing() {
     let digits = [5, 9].map(|digits| SourceTotp { digits, ..totp });
     let periods = [0, 14, 121].map(|period_s| SourceTotp { period_s, ..totp });
     for source in secrets.into_iter().chain(digits).chain(periods).chain([SourceTotp { algorithm: "MD5", ..totp }]) {
-        assert!(imported::authenticator(&on, "eva", sub, source).is_err());
+        assert!(imported::import_authenticator(&on, "eva", sub, source).is_err());
     }
 
     let (public, handle) = (text(&SoftwareKey::new(1, HOST).public()), text(&sub.0));
@@ -236,12 +236,12 @@ fn unusable_factors_are_reported_and_store_nothing() {
         SourcePasskey { credential_id: "?", ..key },
     ];
     for source in hosts.map(|host| SourcePasskey { rp_id: Some(host), ..key }).into_iter().chain(others) {
-        let result = imported::passkeys(&on, "eva", sub, &[source]);
+        let result = imported::import_passkeys(&on, "eva", sub, &[source]);
         assert!(result.lost_second_factor && result.changes.is_empty() && result.skipped.len() == 1, "{source:?}");
     }
-    let twice = imported::passkeys(&on, "eva", sub, &[key, key]);
+    let twice = imported::import_passkeys(&on, "eva", sub, &[key, key]);
     assert!(twice.skipped.len() == 1 && !twice.lost_second_factor && !imported::needs_capability(&twice.changes));
     let ids: Vec<String> = (0..=MAX_PASSKEYS).map(|number| text(&number.to_be_bytes())).collect();
     let many: Vec<SourcePasskey<'_>> = ids.iter().map(|id| SourcePasskey { credential_id: id, ..key }).collect();
-    assert_eq!(imported::passkeys(&on, "eva", sub, &many).credentials.len(), MAX_PASSKEYS);
+    assert_eq!(imported::import_passkeys(&on, "eva", sub, &many).credentials.len(), MAX_PASSKEYS);
 }

@@ -181,9 +181,9 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
 #[test]
 fn slowest_hashes_follow_imports_and_upgrades() {
     let mut cluster = Cluster::of(1);
-    let mut slowest = SlowestHashes::of(&cluster.nodes[0].view);
+    let mut slowest = SlowestHashes::from_view(&cluster.nodes[0].view);
     let costs = |slowest: &SlowestHashes| -> Vec<(&str, u64)> {
-        slowest.hashes().map(|hash| (hash.scheme().name(), hash.scheme().work())).collect()
+        slowest.hashes().map(|hash| (hash.scheme().name(), hash.scheme().relative_cost())).collect()
     };
     assert!(costs(&slowest).is_empty());
     let users = [("ada", bcrypt("10")), ("bob", bcrypt("12")), ("eva", bcrypt("11"))];
@@ -192,11 +192,11 @@ fn slowest_hashes_follow_imports_and_upgrades() {
         slowest.update(&cluster.nodes[0].view);
     }
     assert_eq!(costs(&slowest), [("Argon2", 2 * 19_456), ("bcrypt", 4096)]);
-    assert_eq!(costs(&slowest), costs(&SlowestHashes::of(&cluster.nodes[0].view)));
+    assert_eq!(costs(&slowest), costs(&SlowestHashes::from_view(&cluster.nodes[0].view)));
     for (name, hash) in users {
         cluster.ask(0, log_in(name, &hash)).expect("the password");
     }
-    assert!(costs(&SlowestHashes::of(&cluster.nodes[0].view)).is_empty());
+    assert!(costs(&SlowestHashes::from_view(&cluster.nodes[0].view)).is_empty());
 }
 
 /// Sends a token request as a node does. Returns the number of upgrades, and whether the client authenticated.

@@ -50,7 +50,7 @@ impl Decision for ImportUser {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
         let (name, sub, by_app) = (self.name.as_str(), self.sub.as_deref(), &self.by_app);
         let source = SourceSubjects { source: "csv", sub, by_app, email: None, is_disabled: self.is_disabled };
-        let imported::Subjects { sub, mut changes, .. } = imported::subjects(on.state, name, source)?;
+        let imported::ImportedSubjects { sub, mut changes, .. } = imported::derive_subjects(on.state, name, source)?;
         changes.push(Change::put(name, &Profile { sub: Some(sub), ..Profile::default() })?);
         changes.push(Change::put(name, &sub)?);
         changes.push(Change::put(name, &Credential::new("secret".into(), on.now.wall, sub))?);
@@ -141,7 +141,7 @@ fn subjects_survive_renames_and_are_never_inherited_or_reused() {
         assert_eq!((is_disabled(view, "eva"), is_disabled(&as_older_build(view), "eva")), (disabled, true));
     }
     let view = &cluster.nodes[0].view;
-    let identity = AppIdentity::of(view, &Client::default(), "eva").expect("she exists");
+    let identity = AppIdentity::for_user(view, &Client::default(), "eva").expect("she exists");
     assert_eq!(["wiki", "crm"].map(|app| identity.subject(view, app, "eva")), ["sector-1", FEDERATED]);
 
     delete(&mut cluster, "eva");

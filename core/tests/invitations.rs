@@ -293,7 +293,7 @@ fn partitioned_sides_each_admit_the_remaining_uses_and_a_revocation_wins() {
         assert_eq!([status(&cluster, index, &shared.id), status(&cluster, index, &revoked.id)], [UsedUp, Revoked]);
         let view = &cluster.nodes[index].view;
         let uses = view.invitation_uses(&shared.id).len();
-        assert_eq!((uses, view.get::<UserInvitation>(&shared.id).expect("it is listed").excess(uses)), (3, 1));
+        assert_eq!((uses, view.get::<UserInvitation>(&shared.id).expect("it is listed").excess_uses(uses)), (3, 1));
     }
 }
 

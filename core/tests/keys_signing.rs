@@ -46,7 +46,7 @@ impl Owner {
             peers_know: &self.peers_know,
             is_withdrawn: &is_withdrawn,
         };
-        advance(&self.keys, &around)
+        due_steps(&self.keys, &around)
     }
 
     /// Takes all steps that are due, until none is.
@@ -65,7 +65,7 @@ impl Owner {
     }
 
     fn rotate(&mut self, now: Now) {
-        if let Some(step) = rotate(&self.keys, self.algorithm) {
+        if let Some(step) = plan_rotation(&self.keys, self.algorithm) {
             apply(&mut self.keys, &step, &self.crypto, now);
         }
     }

@@ -2,11 +2,12 @@
 
 use symbolon_core::admin::SignInObstacle;
 use symbolon_core::apps::ldap::{
-    AppNames, BindFault, Dn, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, Step, Tree, TreePosition,
+    AppNames, BindFault, Dn, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, SearchStep, Tree,
+    TreePosition,
 };
 use symbolon_core::config::{MAX_LDAP_DN_BYTES, Upstream};
 use symbolon_core::state::{
-    AppRule, Client, ClientSecret, Credential, FormerSecret, FormerSubjects, Group, Membership, Profile, Sub,
+    AppRule, Client, ClientSecret, Credential, FormerSubjects, Group, Membership, PreviousSecret, Profile, Sub,
     UpstreamIdentity,
 };
 use symbolon_core::time::Wall;
@@ -32,9 +33,9 @@ fn search(directory: &Directory, index: &LdapIndex, filter: Filter<'_>) -> Resul
     loop {
         steps += 1;
         match search.step() {
-            Step::Continue => {}
-            Step::Entry(entry) => found.extend(entry.dn.split(',').next().map(str::to_owned)),
-            Step::Done(..) => return Ok((found, steps)),
+            SearchStep::Continue => {}
+            SearchStep::Entry(entry) => found.extend(entry.dn.split(',').next().map(str::to_owned)),
+            SearchStep::Done(..) => return Ok((found, steps)),
         }
     }
 }
@@ -51,10 +52,10 @@ fn equality_searches_read_few_entries_and_agree_with_a_scan_after_updates() {
     directory.world.put("board", &Group::default());
     directory.add_user("zoe", "board");
     directory.world.put("jan", &Profile { name: Some("Jan Novák".into()), ..Profile::default() });
-    let (sub, public) = (Sub::of_file("ldap", "jan"), Some("Legacy-42".to_owned()));
+    let (sub, public) = (Sub::for_file_user("ldap", "jan"), Some("Legacy-42".to_owned()));
     directory.world.put("jan", &FormerSubjects { sub, public, by_app: [("other".into(), "private".into())].into() });
     assert!(!index.is_current(&directory.world.view));
-    let (index, uuid) = (index.updated(&directory.world.view), Sub::of_file("ldap", "zoe").to_string());
+    let (index, uuid) = (index.updated(&directory.world.view), Sub::for_file_user("ldap", "zoe").to_string());
     let staff = || equal("memberOf", "cn=staff,ou=groups,dc=mail,dc=symbolon");
     let person = || equal("objectClass", "inetOrgPerson");
     let cases = [
@@ -154,7 +155,7 @@ fn app_whose_groups_are_all_deleted_returns_an_error_until_one_exists() {
 fn connection_bound_with_a_former_secret_ends_with_that_secret() {
     let mut directory = Directory::new();
     let secret = directory.world.view.client_secret("mail").expect("a secret").clone();
-    let former = Some(FormerSecret { hash: secret.current, until: Wall(NOW.0 + 1000) });
+    let former = Some(PreviousSecret { hash: secret.current, until: Wall(NOW.0 + 1000) });
     directory.world.put("mail", &ClientSecret { current: [1; 32], former, ..secret });
     assert!(find(&directory, equal("uid", "eva")).is_ok());
     directory.world.now = Wall(NOW.0 + 1000);
@@ -171,12 +172,12 @@ fn secret_of_an_openid_connect_app_does_not_bind() {
 #[test]
 fn dns_are_escaped_and_invalid_ones_are_rejected() {
     let name = r#"#a,cn=admins+"ü"\;<>"#;
-    let dn = AppNames::of("mail").group(name);
+    let dn = AppNames::for_app("mail").group(name);
     assert_eq!(dn.split(',').count(), 4);
     assert_eq!(Dn::parse(&dn), Some(Dn::InApp("mail".into(), TreePosition::Group(name.into()))));
     assert_eq!(
         Dn::parse(r"UID = \45va\, X ,ou=People,DC=Mail,dc=symbolon"),
-        Dn::parse(&AppNames::of("mail").user("eva, x"))
+        Dn::parse(&AppNames::for_app("mail").user("eva, x"))
     );
     let longest = format!("o={}", "x".repeat(MAX_LDAP_DN_BYTES - 2));
     assert_eq!(Dn::parse(&longest), Some(Dn::Foreign));
@@ -191,7 +192,7 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
     let upstream = Upstream { name: "directory".into(), issuer: "directory".into(), ..Upstream::default() };
     std::sync::Arc::make_mut(&mut directory.world.view.config).directory = Some(upstream);
     for user in ["eva", "jan"] {
-        directory.world.put(user, &Credential::in_directory(user, Sub::of_file("ldap", user), NOW));
+        directory.world.put(user, &Credential::in_directory(user, Sub::for_file_user("ldap", user), NOW));
     }
     let found = |directory: &Directory| {
         let filters =
@@ -201,7 +202,7 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
     let id = UpstreamIdentity::revocation_id(&UpstreamIdentity::id("directory", "eva"));
     let record = UpstreamIdentity {
         user: "eva".into(),
-        sub: Sub::of_file("ldap", "eva"),
+        sub: Sub::for_file_user("ldap", "eva"),
         issuer: "directory".into(),
         name: String::new(),
         added: NOW,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use data_encoding::HEXLOWER;
 use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::link::{
-    AuthenticatedPeer, FRAME_BYTES, HEADER_BYTES, HandshakeFrame, InvalidSecret, MAX_BACKOFF, MIN_SECRET_BYTES, Mode,
-    Party, RequestTarget, Secret, Secrets, Status, reconnect_delay,
+    AuthenticatedPeer, FRAME_BYTES, HEADER_BYTES, HandshakeFrame, HandshakeParty, HandshakeStatus, InvalidSecret,
+    MAX_BACKOFF, MIN_SECRET_BYTES, RequestTarget, Secret, SecretMode, Secrets, reconnect_delay,
 };
 
 const OLD: &[u8] = b"the secret that all of them have now";
@@ -27,8 +27,8 @@ const SESSION: Session = Session { exporter: 7 };
 
 impl Session {
     /// The end of the node `own`, in a session whose other end is the node `peer`.
-    fn end(self, secrets: &Secrets, own: u8, peer: u8) -> Party<'_> {
-        Party {
+    fn end(self, secrets: &Secrets, own: u8, peer: u8) -> HandshakeParty<'_> {
+        HandshakeParty {
             secrets,
             cluster: [1; 16],
             own: NodeId([own; 16]),
@@ -43,10 +43,10 @@ impl Session {
         self,
         caller: &Secrets,
         called: &Secrets,
-    ) -> (Result<AuthenticatedPeer, Status>, Result<AuthenticatedPeer, Status>) {
+    ) -> (Result<AuthenticatedPeer, HandshakeStatus>, Result<AuthenticatedPeer, HandshakeStatus>) {
         let (hello, waiting) = self.end(caller, 2, 5).hello();
-        let (answer, met) = self.end(called, 5, 2).answer(&hello);
-        (waiting.take(&answer), met)
+        let (answer, met) = self.end(called, 5, 2).respond_to_hello(&hello);
+        (waiting.verify_reply(&answer), met)
     }
 }
 
@@ -55,27 +55,30 @@ fn secret(text: &[u8]) -> Option<Secret> {
 }
 
 fn required(current: &[u8]) -> Secrets {
-    Secrets::new(Mode::Required, secret(current), None).expect("a secret")
+    Secrets::new(SecretMode::Required, secret(current), None).expect("a secret")
 }
 
 fn permissive(current: &[u8]) -> Secrets {
-    Secrets::new(Mode::Permissive, secret(current), None).expect("a secret")
+    Secrets::new(SecretMode::Permissive, secret(current), None).expect("a secret")
 }
 
 fn rotating(current: &[u8], previous: &[u8]) -> Secrets {
-    Secrets::new(Mode::Required, secret(current), secret(previous)).expect("two secrets")
+    Secrets::new(SecretMode::Required, secret(current), secret(previous)).expect("two secrets")
 }
 
 /// The answer of a node that requires the secret.
-fn answered(party: Party<'_>, hello: &HandshakeFrame) -> Status {
-    let (answer, met) = party.answer(hello);
+fn answered(party: HandshakeParty<'_>, hello: &HandshakeFrame) -> HandshakeStatus {
+    let (answer, met) = party.respond_to_hello(hello);
     let status = met.expect_err("it is refused");
     assert!(answer[MAC_AT..].iter().all(|byte| *byte == 0), "a refusal shows nothing that a secret made");
     status
 }
 
 #[track_caller]
-fn assert_refused(outcome: (Result<AuthenticatedPeer, Status>, Result<AuthenticatedPeer, Status>), status: Status) {
+fn assert_refused(
+    outcome: (Result<AuthenticatedPeer, HandshakeStatus>, Result<AuthenticatedPeer, HandshakeStatus>),
+    status: HandshakeStatus,
+) {
     assert_eq!(outcome, (Err(status), Err(status)), "both sides know the same reason");
 }
 
@@ -92,7 +95,7 @@ fn handshake_succeeds_with_a_shared_secret() {
 fn handshake_frames_match_golden_file() {
     let secrets = required(OLD);
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
-    let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
+    let (answer, _) = SESSION.end(&secrets, 5, 2).respond_to_hello(&hello);
     let header = *secrets.sign_request(SYNC, b"frame").expect("it has a secret").header();
     let written = [&hello[..], &answer, &header].map(|bytes| HEXLOWER.encode(bytes) + "\n").concat();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/link-v1.hex");
@@ -104,17 +107,17 @@ fn handshake_frames_match_golden_file() {
 
 #[test]
 fn another_secret_is_refused_on_both_sides() {
-    assert_refused(SESSION.open(&required(OLD), &required(NEW)), Status::MacMismatch);
-    assert_refused(SESSION.open(&permissive(OLD), &permissive(NEW)), Status::MacMismatch);
+    assert_refused(SESSION.open(&required(OLD), &required(NEW)), HandshakeStatus::MacMismatch);
+    assert_refused(SESSION.open(&permissive(OLD), &permissive(NEW)), HandshakeStatus::MacMismatch);
 }
 
 #[test]
 fn a_node_without_the_secret_is_refused_where_it_is_required() {
     let off = Secrets::default();
-    assert_refused(SESSION.open(&off, &required(OLD)), Status::AuthRequired);
+    assert_refused(SESSION.open(&off, &required(OLD)), HandshakeStatus::AuthRequired);
     // The called node requires no secret, so it learns of the failure only when the connection closes.
     let (caller, called) = SESSION.open(&required(OLD), &off);
-    assert_eq!(caller, Err(Status::AuthRequired));
+    assert_eq!(caller, Err(HandshakeStatus::AuthRequired));
     assert!(!called.expect("it asks for none").proof.is_by_secret());
 }
 
@@ -123,11 +126,11 @@ fn frame_is_valid_only_in_its_tls_session() {
     let secrets = required(OLD);
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
     let another = Session { exporter: 8 };
-    assert_eq!(answered(another.end(&secrets, 5, 2), &hello), Status::MacMismatch);
+    assert_eq!(answered(another.end(&secrets, 5, 2), &hello), HandshakeStatus::MacMismatch);
 
-    let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
+    let (answer, _) = SESSION.end(&secrets, 5, 2).respond_to_hello(&hello);
     let (_, waiting) = another.end(&secrets, 2, 5).hello();
-    assert_eq!(waiting.take(&answer), Err(Status::MacMismatch));
+    assert_eq!(waiting.verify_reply(&answer), Err(HandshakeStatus::MacMismatch));
 }
 
 /// An attacker with a stolen identity relays frames between the TLS sessions of two honest nodes.
@@ -137,9 +140,9 @@ fn frames_relayed_between_sessions_are_rejected() {
     let (to_thief, from_thief) = (Session { exporter: 1 }, Session { exporter: 2 });
     // The attacker has node 2's identity, so TLS accepts both sessions.
     let (hello, waiting) = to_thief.end(&secrets, 2, 5).hello();
-    assert_eq!(answered(from_thief.end(&secrets, 5, 2), &hello), Status::MacMismatch);
-    let (answer, _) = to_thief.end(&thief, 5, 2).answer(&hello);
-    assert_eq!(waiting.take(&answer), Err(Status::AuthRequired));
+    assert_eq!(answered(from_thief.end(&secrets, 5, 2), &hello), HandshakeStatus::MacMismatch);
+    let (answer, _) = to_thief.end(&thief, 5, 2).respond_to_hello(&hello);
+    assert_eq!(waiting.verify_reply(&answer), Err(HandshakeStatus::AuthRequired));
 }
 
 #[test]
@@ -148,10 +151,10 @@ fn reflected_frame_is_rejected() {
     let (hello, waiting) = SESSION.end(&secrets, 2, 5).hello();
     let mut reflected = hello;
     reflected[1] = 1; // "ok", as far as one can write it without the secret.
-    assert_eq!(waiting.take(&reflected), Err(Status::MacMismatch));
+    assert_eq!(waiting.verify_reply(&reflected), Err(HandshakeStatus::MacMismatch));
     // An answer is not valid as a hello: its MAC is for the other direction.
-    let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
-    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &answer), Status::ClusterMismatch);
+    let (answer, _) = SESSION.end(&secrets, 5, 2).respond_to_hello(&hello);
+    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &answer), HandshakeStatus::ClusterMismatch);
     assert_ne!(answer[MAC_AT..], hello[MAC_AT..]);
 }
 
@@ -160,23 +163,23 @@ fn ids_and_direction_are_those_of_the_session() {
     let secrets = required(OLD);
     // The higher id calls.
     let (hello, _) = SESSION.end(&secrets, 5, 2).hello();
-    assert_eq!(answered(SESSION.end(&secrets, 2, 5), &hello), Status::DirectionalRule);
+    assert_eq!(answered(SESSION.end(&secrets, 2, 5), &hello), HandshakeStatus::DirectionalRule);
     // A member sends a hello in another node's name, and one to the wrong node.
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
-    assert_eq!(answered(SESSION.end(&secrets, 5, 3), &hello), Status::DirectionalRule);
-    assert_eq!(answered(SESSION.end(&secrets, 6, 2), &hello), Status::DirectionalRule);
+    assert_eq!(answered(SESSION.end(&secrets, 5, 3), &hello), HandshakeStatus::DirectionalRule);
+    assert_eq!(answered(SESSION.end(&secrets, 6, 2), &hello), HandshakeStatus::DirectionalRule);
     // The node ids are swapped in transit.
     let mut swapped = hello;
     swapped[24..40].copy_from_slice(&hello[40..56]);
     swapped[40..56].copy_from_slice(&hello[24..40]);
-    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &swapped), Status::DirectionalRule);
+    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &swapped), HandshakeStatus::DirectionalRule);
 }
 
 #[test]
 fn another_cluster_is_refused() {
     let secrets = required(OLD);
-    let (hello, _) = Party { cluster: [9; 16], ..SESSION.end(&secrets, 2, 5) }.hello();
-    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &hello), Status::ClusterMismatch);
+    let (hello, _) = HandshakeParty { cluster: [9; 16], ..SESSION.end(&secrets, 2, 5) }.hello();
+    assert_eq!(answered(SESSION.end(&secrets, 5, 2), &hello), HandshakeStatus::ClusterMismatch);
 }
 
 #[test]
@@ -186,17 +189,17 @@ fn garbage_and_other_versions_are_refused() {
     for garbage in
         [[0; FRAME_BYTES], [0xff; FRAME_BYTES], *b"GET / HTTP/1.1\r\n".repeat(8).first_chunk().expect("128")]
     {
-        assert_eq!(answered(called(), &garbage), Status::UnknownCommand);
+        assert_eq!(answered(called(), &garbage), HandshakeStatus::UnknownCommand);
     }
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
-    let (answer, _) = called().answer(&hello);
-    let take = |answer: &HandshakeFrame| SESSION.end(&secrets, 2, 5).hello().1.take(answer);
+    let (answer, _) = called().respond_to_hello(&hello);
+    let take = |answer: &HandshakeFrame| SESSION.end(&secrets, 2, 5).hello().1.verify_reply(answer);
     assert!(take(&answer).is_ok());
     // A later build answers in its own version, or with a status that is not known here.
     for (at, byte) in [(0, 2), (1, 0), (1, 7), (1, 255)] {
         let mut later = answer;
         later[at] = byte;
-        assert_eq!(take(&later), Err(Status::UnknownCommand), "byte {at} is {byte}");
+        assert_eq!(take(&later), Err(HandshakeStatus::UnknownCommand), "byte {at} is {byte}");
     }
 }
 
@@ -231,7 +234,7 @@ fn secret_rotates_in_three_steps_without_downtime() {
             assert!(caller.is_ok() && called.is_ok(), "half of the nodes have the next stage");
         }
     }
-    assert_refused(SESSION.open(&stages[0], &stages[2..][1]), Status::MacMismatch);
+    assert_refused(SESSION.open(&stages[0], &stages[2..][1]), HandshakeStatus::MacMismatch);
 }
 
 #[test]
@@ -250,11 +253,11 @@ fn weak_secrets_are_rejected() {
     let made = |mode, current: Option<&[u8]>, previous: Option<&[u8]>| {
         Secrets::new(mode, current.and_then(secret), previous.and_then(secret)).err()
     };
-    assert_eq!(made(Mode::Required, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
-    assert_eq!(made(Mode::Off, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
-    assert_eq!(made(Mode::Required, None, None), Some(InvalidSecret::Missing));
-    assert_eq!(made(Mode::Permissive, None, Some(OLD)), Some(InvalidSecret::Missing));
-    assert_eq!(made(Mode::Off, None, None), None);
+    assert_eq!(made(SecretMode::Required, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
+    assert_eq!(made(SecretMode::Off, Some(OLD), Some(OLD)), Some(InvalidSecret::Same));
+    assert_eq!(made(SecretMode::Required, None, None), Some(InvalidSecret::Missing));
+    assert_eq!(made(SecretMode::Permissive, None, Some(OLD)), Some(InvalidSecret::Missing));
+    assert_eq!(made(SecretMode::Off, None, None), None);
 }
 
 /// Detects whether a type implements `Serialize`.
@@ -279,7 +282,7 @@ fn a_secret_is_never_written_anywhere() {
     assert!(!shown.contains("shall") && !shown.contains("have now"), "{shown}");
     assert!(shown.len() < 400, "there is no room for the bytes of a key: {shown}");
     let (hello, _) = SESSION.end(&secrets, 2, 5).hello();
-    let (answer, _) = SESSION.end(&secrets, 5, 2).answer(&hello);
+    let (answer, _) = SESSION.end(&secrets, 5, 2).respond_to_hello(&hello);
     assert!(
         [hello, answer].iter().all(|frame| !frame.windows(8).any(|bytes| OLD.windows(8).any(|part| part == bytes)))
     );
@@ -289,7 +292,7 @@ fn a_secret_is_never_written_anywhere() {
 fn header_proof_is_bound_to_body_and_target() {
     let header = |body: &[u8]| *required(OLD).sign_request(SYNC, body).expect("it has a secret").header();
     let digest = |secrets: &Secrets, place, header: Option<&[u8]>| {
-        secrets.admit(place, header).map(|admitted| admitted.map(|admitted| admitted.digest().to_vec()))
+        secrets.verify_request(place, header).map(|admitted| admitted.map(|admitted| admitted.digest().to_vec()))
     };
     let (header, other) = (header(b"frame"), header(b"another"));
     let admitted = Ok(Some(header[..32].to_vec()));
@@ -297,13 +300,17 @@ fn header_proof_is_bound_to_body_and_target() {
     assert_eq!(digest(&rotating(NEW, OLD), SYNC, Some(&header)), admitted, "also in the middle of a change");
     let spliced = [&other[..32], &header[32..]].concat();
     for wrong in [&spliced[..], &header[..HEADER_BYTES - 1], &[0; HEADER_BYTES], &[]] {
-        assert_eq!(digest(&required(OLD), SYNC, Some(wrong)), Err(Status::MacMismatch));
+        assert_eq!(digest(&required(OLD), SYNC, Some(wrong)), Err(HandshakeStatus::MacMismatch));
     }
     for elsewhere in [RequestTarget { to: [6; 16], ..SYNC }, RequestTarget { path: "/api/gossip/join", ..SYNC }] {
-        assert_eq!(digest(&required(OLD), elsewhere, Some(&header)), Err(Status::MacMismatch), "{elsewhere:?}");
+        assert_eq!(
+            digest(&required(OLD), elsewhere, Some(&header)),
+            Err(HandshakeStatus::MacMismatch),
+            "{elsewhere:?}"
+        );
     }
-    assert_eq!(digest(&required(NEW), SYNC, Some(&header)), Err(Status::MacMismatch));
-    assert_eq!(digest(&required(OLD), SYNC, None), Err(Status::AuthRequired));
+    assert_eq!(digest(&required(NEW), SYNC, Some(&header)), Err(HandshakeStatus::MacMismatch));
+    assert_eq!(digest(&required(OLD), SYNC, None), Err(HandshakeStatus::AuthRequired));
     assert_eq!(digest(&permissive(NEW), SYNC, Some(&header)), Ok(None));
     assert_eq!(digest(&Secrets::default(), SYNC, None), Ok(None));
     assert!(Secrets::default().sign_request(SYNC, b"frame").is_none());
@@ -314,18 +321,27 @@ fn an_answer_proves_the_secret_for_one_request() {
     let asked = |secrets: &Secrets, body: &[u8]| secrets.sign_request(SYNC, body).expect("it has a secret");
     let (first, second) = (asked(&required(OLD), b"first"), asked(&required(OLD), b"second"));
     for answering in [required(OLD), permissive(OLD), rotating(NEW, OLD)] {
-        let admitted = answering.admit(SYNC, Some(first.header())).expect("it is the secret").expect("it is shown");
+        let admitted =
+            answering.verify_request(SYNC, Some(first.header())).expect("it is the secret").expect("it is shown");
         let proof = admitted.sign_response(b"answer");
-        assert_eq!(first.check(Some(&proof), b"answer"), Ok(()));
-        assert_eq!(first.check(Some(&proof), b"another"), Err(Status::MacMismatch));
-        assert_eq!(second.check(Some(&proof), b"answer"), Err(Status::MacMismatch), "it answers another request");
+        assert_eq!(first.verify_response(Some(&proof), b"answer"), Ok(()));
+        assert_eq!(first.verify_response(Some(&proof), b"another"), Err(HandshakeStatus::MacMismatch));
+        assert_eq!(
+            second.verify_response(Some(&proof), b"answer"),
+            Err(HandshakeStatus::MacMismatch),
+            "it answers another request"
+        );
     }
     // These are the proofs that an attacker with a stolen identity but no secret can offer.
-    assert_eq!(first.check(None, b"answer"), Err(Status::AuthRequired));
+    assert_eq!(first.verify_response(None, b"answer"), Err(HandshakeStatus::AuthRequired));
     for made_up in [&first.header()[32..], first.header(), &[0; 32], &[]] {
-        assert_eq!(first.check(Some(made_up), b"answer"), Err(Status::MacMismatch));
+        assert_eq!(first.verify_response(Some(made_up), b"answer"), Err(HandshakeStatus::MacMismatch));
     }
-    assert_eq!(asked(&permissive(OLD), b"first").check(None, b"answer"), Ok(()), "not everybody has it yet");
+    assert_eq!(
+        asked(&permissive(OLD), b"first").verify_response(None, b"answer"),
+        Ok(()),
+        "not everybody has it yet"
+    );
 }
 
 #[test]

@@ -72,10 +72,10 @@ impl Fixture {
                             name
                         }
                     });
-                    known.learn(WorkResult::Attested(self.says.clone()));
+                    known.record_result(WorkResult::Attested(self.says.clone()));
                 }
                 Outcome::Work(Work::VerifyPassword { password, hash }) => {
-                    known.learn(WorkResult::Verified { matches: *password == hash, hash });
+                    known.record_result(WorkResult::Verified { matches: *password == hash, hash });
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -117,7 +117,7 @@ fn directory_sign_in_creates_an_ordinary_user() {
     let again = play.log_in("ada@example.org", "hers").expect("it is still she");
     assert_eq!((again.user, again.sub), (first.user, first.sub));
     assert!(!play.world.view.is_admin("ada"));
-    play.world.put_value(status::USERS, "ada", status::denied());
+    play.world.put_value(status::USERS, "ada", status::denied_value());
     assert_eq!(play.log_in("ada", "hers").expect_err("she is disabled"), LoginFault::BadCredentials);
 }
 
@@ -126,7 +126,7 @@ fn directory_is_not_queried_for_local_users() {
     let mut play = Fixture::new();
     play.log_in("eva", "eva's").expect("she has a password here");
     play.log_in("eva", "hers").expect_err("it is wrong");
-    play.world.put_value(status::USERS, "eva", status::denied());
+    play.world.put_value(status::USERS, "eva", status::denied_value());
     play.log_in("eva", "hers").expect_err("she is disabled");
     play.log_in("ada", "").expect_err("no password is none");
     play.log_in("", "hers").expect_err("no name is none");

@@ -499,7 +499,7 @@ fn totp_secret_is_stored_encrypted_and_survives_restart() {
 
 #[test]
 fn passkeys_belong_to_the_issuer_whatever_its_address_looks_like() {
-    let party = |issuer| RelyingParty::of(issuer).map(|party| (party.id, party.origin));
+    let party = |issuer| RelyingParty::for_issuer(issuer).map(|party| (party.id, party.origin));
     let site = |id: &str, origin: &str| Some((id.to_owned(), origin.to_owned()));
     assert_eq!(party("https://id.example/auth"), site("id.example", "https://id.example"));
     assert_eq!(party("https://ID.example:443"), site("id.example", "https://id.example"));

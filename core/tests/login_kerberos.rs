@@ -72,7 +72,7 @@ fn log_in(
 
 #[test]
 fn token_is_identified_by_its_authenticator_alone() {
-    let hash = |token: Vec<u8>| NegotiateToken::parse(&token).expect("a well-formed token").authenticator();
+    let hash = |token: Vec<u8>| NegotiateToken::parse(&token).expect("a well-formed token").authenticator_hash();
     let original = hash(TokenFraming::Spnego.token(b"ticket", b"first"));
     for wrapping in TokenFraming::ALL {
         assert_eq!(hash(wrapping.token(b"ticket with another service name", b"first")), original, "{wrapping:?}");

@@ -162,10 +162,10 @@ impl Users {
                 Outcome::Missing(_, answer) => return (answer, hashes),
                 Outcome::Work(Work::VerifyPassword { password, hash }) => {
                     hashes += 1;
-                    known.learn(WorkResult::Verified { matches: *password == hash, hash });
+                    known.record_result(WorkResult::Verified { matches: *password == hash, hash });
                 }
                 Outcome::Work(Work::HashPassword { password }) => {
-                    known.learn(WorkResult::Hashed(password.to_string()))
+                    known.record_result(WorkResult::Hashed(password.to_string()))
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -307,7 +307,7 @@ fn rebuilt_index_matches_incremental_index() {
         people = people.with_user(&format!("p{number}"), json!({ "email": address, "email_verified": true }));
     }
     let changed = people.0.view.clone();
-    people.0.view.aliases = UserNameIndex::of(&people.0.view.cells);
+    people.0.view.aliases = UserNameIndex::from_cells(&people.0.view.cells);
     for view in [&changed, &people.0.view] {
         assert_eq!(view.find_user("ZOË").as_deref(), Some("Zoë"));
         for number in 0..300 {
@@ -351,7 +351,7 @@ fn names_of_the_users_file_stay_as_they_are() {
     let changes = import_users_file(&people.0.view, NOW);
     people.apply(changes);
     assert!(import_users_file(&people.0.view, NOW).is_empty(), "each is taken up once");
-    let sub = Sub::of_file(&people.0.view.config.cluster, "Eva");
+    let sub = Sub::for_file_user(&people.0.view.config.cluster, "Eva");
     assert_eq!(people.0.view.user("Eva").map(|user| user.sub), Some(sub));
     assert!(people.0.view.is_admin("Eva") && people.0.view.user("eva").is_none());
     for (typed, meant) in [("Eva", "Eva"), ("eva", "Eva"), ("jörg", "Jo\u{308}rg")] {

@@ -293,7 +293,7 @@ fn nodes_recheck_at_different_times_of_the_interval() {
     let mut phases_s = BTreeSet::new();
     for now_s in [0, 1, 99, 100, 271, 299, 1_800_000_123] {
         for node in &cluster.nodes {
-            let pause = Recheck::pause(&node.view, Wall::from_seconds(now_s), interval);
+            let pause = Recheck::time_until_next(&node.view, Wall::from_seconds(now_s), interval);
             assert!((30..330).contains(&pause.as_secs()), "{pause:?}");
             phases_s.insert((now_s + pause.as_secs()) % 300);
         }

@@ -40,7 +40,7 @@ fn ask<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
 fn sign_in_as(flow: &mut Flow, (user, sub): (&str, Sub), stays: bool) -> RenewedSession {
     let (known, world) = (WorkResults::default(), &flow.world);
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-    let (_, session) = session::issue(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
+    let (_, session) = session::issue_session(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
     let session = ask(flow, IssueBrowserSession { session, stays }).expect("the node is ready").session;
     let former = flow.cookie.clone().into();
     let renewed = ask(flow, RenewSession { session, former }).expect("the node is ready");
@@ -163,7 +163,7 @@ fn the_record_of_clients_is_extended_even_where_it_has_not_arrived() {
         let session = sign_in(&mut flow, true);
         flow.apply(changes);
         let view = &flow.world.view;
-        assert_eq!(view.entries.expiry(&SessionClients::entry(session.sid)), Some(session.expires));
+        assert_eq!(view.entries.expiry(&SessionClients::entry_id(session.sid)), Some(session.expires));
         assert!(view.session_clients(session.sid).is_some_and(|clients| clients.apps.contains_key("web")));
     }
 }

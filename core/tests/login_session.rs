@@ -30,7 +30,7 @@ fn with_eva(mut world: World) -> World {
 fn seal(world: &World) -> Option<(String, Session)> {
     let known = WorkResults::default();
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-    session::issue(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
+    session::issue_session(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
 }
 
 fn log_in(world: &World) -> (String, Session) {
@@ -133,7 +133,8 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     assert!(open(&world, &other).is_ok());
 
     let cut = |world: &mut World, subject: CutoffSubject<'_>, node, number| {
-        let names = CutoffVector::one(ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }, number);
+        let names =
+            CutoffVector::singleton(ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(1) }, number);
         world.view.entries.insert(session.expires, subject.entry(), names.write());
     };
     cut(&mut world, CutoffSubject::User("adam"), 1, 1);
@@ -150,9 +151,9 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
 fn session_is_bound_to_subject_and_not_to_login_name() {
     let mut world = with_eva(World::new());
     let (cookie, _) = log_in(&world);
-    world.put_value(status::USERS, "eva", status::denied());
+    world.put_value(status::USERS, "eva", status::denied_value());
     assert_refused(open(&world, &cookie), "disabled");
-    world.put_value(status::USERS, "eva", status::reinstated());
+    world.put_value(status::USERS, "eva", status::reinstated_value());
     assert!(open(&world, &cookie).is_ok());
 
     world.remove::<Sub>("eva");
@@ -172,7 +173,7 @@ fn earliest_of_two_subject_identifiers_wins() {
     let value = symbolon_core::state::Value::of(&Sub([8; 16])).expect("16 bytes");
     let key = symbolon_core::state::CellId::of::<Sub>("eva");
     elsewhere.write(other, key, value, later);
-    let news = elsewhere.cut(world.view.cells.vector()).delta();
+    let news = elsewhere.cut_delta(world.view.cells.vector()).delta();
     world.view.cells.merge(news).expect("an honest delta");
     assert_eq!(world.view.user("eva").expect("she is there").sub, EVA);
 }

@@ -12,7 +12,7 @@ use symbolon_core::crdt::Entry;
 use symbolon_core::login::{IssuedSession, ListSession, LogIn, OpenSession};
 use symbolon_core::request::{Refusal, try_from_view};
 use symbolon_core::state::{
-    AppLine, EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, Sub, list_entry_id,
+    EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, RefreshTokenListing, Sub, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -211,7 +211,12 @@ fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     let (sid, known) = ([name; 16], KnownCutoffs::default());
     match is_app {
         true => {
-            let app = AppLine { client: "grafana", sid, is_device: name.is_multiple_of(3), stays_connected: false };
+            let app = RefreshTokenListing {
+                client: "grafana",
+                sid,
+                is_device: name.is_multiple_of(3),
+                stays_connected: false,
+            };
             app.write(since, expires, &known)
         }
         false => ListedSession { sid, since, expires, browser: name, address: None }.write(&known),

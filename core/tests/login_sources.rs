@@ -68,7 +68,7 @@ impl Server {
                 Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::AskDirectory(_)) => {
                     let ExternalIdentity { subject, claims, .. } = account("1", &self.entry);
-                    known.learn(WorkResult::Attested(DirectoryResponse::Person { subject, claims }));
+                    known.record_result(WorkResult::Attested(DirectoryResponse::Person { subject, claims }));
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }

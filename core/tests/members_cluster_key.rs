@@ -74,7 +74,7 @@ fn node_with_inconsistent_cluster_keys_does_not_start() {
         let (id, _) = statement.entry();
         world.cluster.nodes[0]
             .disk
-            .insert((Table::Pinned, row::statement_key(id.id)), row::statement(&statement.to_bytes()));
+            .insert((Table::Pinned, row::statement_key(id.id)), row::encode_statement(&statement.to_bytes()));
     };
 
     let fresh = Some((other_key, Vec::new()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use symbolon_core::config::FRAME_WINDOW;
 use symbolon_core::envelope::{Purpose, ReplayWindow};
 use symbolon_core::fault::Reject;
-use symbolon_core::query::{MAX_ANSWER_BYTES, MAX_QUESTION_BYTES, Query, QueryParty};
+use symbolon_core::query::{MAX_ANSWER_BYTES, MAX_QUERY_BYTES, Query, QueryParty};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::Nonce;
 
@@ -22,7 +22,7 @@ fn as_node<T>(world: &World, index: usize, later: Duration, act: impl FnOnce(&Qu
 }
 
 fn ask(world: &World, from: usize, to: usize) -> Result<(Vec<u8>, Nonce), Reject> {
-    as_node(world, from, Duration::ZERO, |party| party.ask(world.id(to), "weather", SECRET))
+    as_node(world, from, Duration::ZERO, |party| party.encode_request(world.id(to), "weather", SECRET))
 }
 
 fn read(world: &World, index: usize, frame: &[u8], window: &mut ReplayWindow) -> Result<Query, Reject> {
@@ -44,10 +44,10 @@ fn query_and_response_round_trip_encrypted() {
     let query = read(&world, 1, &question, &mut window()).expect("it is good");
     assert_eq!((query.from, &*query.kind, &*query.question), (world.id(0), "weather", SECRET));
     for said in [Ok(SECRET), Err("it rains")] {
-        let answer =
-            as_node(&world, 1, Duration::ZERO, |party| party.answer(&query, said)).expect("the asker is a member");
+        let answer = as_node(&world, 1, Duration::ZERO, |party| party.encode_response(&query, said))
+            .expect("the asker is a member");
         let told = |index: usize, member: usize, nonce: Nonce, frame: &[u8]| {
-            as_node(&world, index, FRAME_WINDOW * 9, |party| party.read_answer(world.id(member), nonce, frame))
+            as_node(&world, index, FRAME_WINDOW * 9, |party| party.read_response(world.id(member), nonce, frame))
         };
         let expected = said.map(<[u8]>::to_vec).map_err(str::to_owned);
         assert_eq!(told(0, 1, nonce, &answer), Ok(expected), "whatever its clock says");
@@ -95,12 +95,14 @@ fn expelled_node_can_neither_query_nor_be_queried() {
 #[test]
 fn questions_and_answers_are_bounded() {
     let world = World::of(2);
-    let ask =
-        |bytes: usize| as_node(&world, 0, Duration::ZERO, |party| party.ask(world.id(1), "weather", &vec![7; bytes]));
-    let (frame, _) = ask(MAX_QUESTION_BYTES).expect("it has the greatest length");
-    assert_eq!(ask(MAX_QUESTION_BYTES + 1), Err(Reject::Oversized));
+    let ask = |bytes: usize| {
+        as_node(&world, 0, Duration::ZERO, |party| party.encode_request(world.id(1), "weather", &vec![7; bytes]))
+    };
+    let (frame, _) = ask(MAX_QUERY_BYTES).expect("it has the greatest length");
+    assert_eq!(ask(MAX_QUERY_BYTES + 1), Err(Reject::Oversized));
     let query = read(&world, 1, &frame, &mut window()).expect("it is good");
-    let answer = |bytes: usize| as_node(&world, 1, Duration::ZERO, |party| party.answer(&query, Ok(&vec![7; bytes])));
+    let answer =
+        |bytes: usize| as_node(&world, 1, Duration::ZERO, |party| party.encode_response(&query, Ok(&vec![7; bytes])));
     assert!(answer(MAX_ANSWER_BYTES).is_ok());
     assert_eq!(answer(MAX_ANSWER_BYTES + 1), Err(Reject::Oversized));
 }

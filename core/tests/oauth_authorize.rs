@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::EndSessions;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{
-    Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, challenge,
+    Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, pkce_challenge,
 };
 use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey};
@@ -93,7 +93,7 @@ fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("the code is good");
     assert!(flow.userinfo(&tokens).is_ok());
-    flow.world.view.entries.insert(later(86_400), access.entry(), CutoffVector::one(replica, 1).write());
+    flow.world.view.entries.insert(later(86_400), access.entry(), CutoffVector::singleton(replica, 1).write());
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "she took it back");
     assert!(flow.userinfo(&tokens).is_err(), "and what the app had is void");
 }
@@ -113,7 +113,7 @@ fn user_can_revoke_an_apps_access() {
     }
     // An app may hold tokens without having asked for consent.
     let mut known = WorkResults::default();
-    known.record_not_found(flow.world.view.newer(DataKey::Consent(Consent::id("eva", "phone"))));
+    known.record_not_found(flow.world.view.newer_lookup(DataKey::Consent(Consent::id("eva", "phone"))));
     let world = &flow.world;
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
@@ -231,15 +231,15 @@ fn authorization_response_supports_form_post() {
     };
     let good = fields(&flow.query("&response_mode=form_post"));
     assert_eq!(good.iter().map(|(name, _)| *name).collect::<Vec<_>>(), ["code", "state", "iss"]);
-    let refused = Authorize::refusal(&flow.query("&response_mode=form_post"));
+    let refused = Authorize::denial_query(&flow.query("&response_mode=form_post"));
     assert_eq!(fields(&refused)[0], ("error", "access_denied".to_owned()));
-    assert_eq!(flow.redirect_params(&Authorize::refusal(&flow.query("")), true)[0].1, "access_denied");
+    assert_eq!(flow.redirect_params(&Authorize::denial_query(&flow.query("")), true)[0].1, "access_denied");
 }
 
 #[test]
 fn only_authenticated_client_may_omit_pkce() {
     let mut flow = Flow::new();
-    let challenge = format!("&code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let challenge = format!("&code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let query = flow.query("").replace(&challenge, "");
     assert_eq!(flow.redirect_params(&query, true)[0].1, "invalid_request");
     change(&mut flow, |web| web.pkce_optional = Some(true));

@@ -238,7 +238,7 @@ fn cluster_with_identity_mapping() -> (Cluster, String) {
 
 fn needs_grant<T: CollectionValue>(cluster: &Cluster, id: &str, value: Option<&T>) -> bool {
     let value = value.map(|value| Value::of(value).expect("a valid object"));
-    let guard = CollectionInfo::of(T::COLLECTION).expect("a known collection").guard;
+    let guard = CollectionInfo::lookup(T::COLLECTION).expect("a known collection").guard;
     let needed = guard.permissions(&cluster.nodes[0].view, id, value.as_ref());
     needed.contains(&Permission::Granted(TokenGrant::Administrators))
 }

@@ -56,7 +56,7 @@ fn a_refresh_token_ends_with_the_session_and_with_a_stolen_code() {
         assert_eq!(flow.refresh(&web, &refresh, "").map(|_| ()), Err("invalid_grant"));
     };
     ends(&|flow, code| assert!(flow.redeem(code, "").is_err()));
-    ends(&|flow, _| flow.world.put_value(status::USERS, "eva", status::denied()));
+    ends(&|flow, _| flow.world.put_value(status::USERS, "eva", status::denied_value()));
     ends(&|flow, _| flow.world.now = later(8 * 3600));
     ends(&|flow, _| {
         let Outcome::Done { answer, .. } = flow.world.decide(&OpenSession { cookie: flow.cookie.clone().into() })
@@ -177,14 +177,14 @@ fn a_code_ends_with_its_time_and_with_the_session() {
     flow.world.now = Wall(NOW.0 + 50_000);
     assert_eq!(flow.redeem(&code, "").map(|_| ()), Err("invalid_grant"));
     assert_eq!(flow.userinfo(&tokens), Err(BearerError::InvalidToken), "also a late one ends what a thief got");
-    assert_eq!(later(&|world| world.put_value(status::USERS, "eva", status::denied())), Err("invalid_grant"));
+    assert_eq!(later(&|world| world.put_value(status::USERS, "eva", status::denied_value())), Err("invalid_grant"));
     assert_eq!(later(&|world| world.put("eva", &Sub([8; 16]))), Err("invalid_grant"), "another person");
     assert_eq!(later(&|world| world.remove::<Profile>("eva")), Err("missing"), "peers are asked about her");
 
     let mut flow = Flow::new();
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("she is signed in");
-    flow.world.put_value(status::USERS, "eva", status::denied());
+    flow.world.put_value(status::USERS, "eva", status::denied_value());
     assert_eq!(flow.userinfo(&tokens), Err(BearerError::InvalidToken), "who is disabled is out");
 }
 
@@ -240,7 +240,7 @@ fn sign_in_after_cutoff_is_valid_on_node_without_the_cutoff() {
     ahead.world.view.entries.insert(
         later(86_400),
         CutoffSubject::User("eva").entry(),
-        CutoffVector::one(replica, 1).write(),
+        CutoffVector::singleton(replica, 1).write(),
     );
     let former = behind.code();
     behind.cookie = Flow::sign_in(&ahead.world);
@@ -284,7 +284,7 @@ fn app_can_require_reauthentication() {
         let known = WorkResults::default();
         let on =
             Context { state: &flow.world.view, known: &known, now: flow.world.reading(), crypto: &flow.world.crypto };
-        session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
+        session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
     };
     let confirm = ConfirmSignIn { query: again.clone(), session: session.1 };
     let Outcome::Done { answer: Some(proven), .. } = flow.world.decide(&confirm) else { panic!("it can sign") };

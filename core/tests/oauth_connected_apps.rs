@@ -57,7 +57,7 @@ fn app_with_offline_access_stays_listed_after_sign_out() {
     let cutoff = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));
     let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(99_999), cutoff, CutoffVector::one(writer, 1).write());
+    flow.world.view.entries.insert(later(99_999), cutoff, CutoffVector::singleton(writer, 1).write());
     assert!(listed(&flow).is_empty());
     assert_eq!(flow.refresh(&basic("web", SECRET), &token, "").map(drop), Err("invalid_grant"));
 }

@@ -47,7 +47,7 @@ impl Flow {
     fn sign_in(world: &World) -> (String, Session) {
         let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        let (cookie, session) = session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
+        let (cookie, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
         (cookie.to_string(), session)
     }
 
@@ -172,7 +172,7 @@ fn a_refusal_an_expiry_and_a_sign_out_end_a_request() {
         change(&mut flow);
         assert_eq!(flow.poll_tv(&code).expect_err("she is gone"), "invalid_grant");
     };
-    ends(&|flow| flow.world.put_value(status::USERS, "eva", status::denied()));
+    ends(&|flow| flow.world.put_value(status::USERS, "eva", status::denied_value()));
     ends(&|flow| {
         let entry = EntryId::session(flow.session.sid);
         flow.world.view.entries.insert(later(600), entry, EntryValue::default());
@@ -266,7 +266,7 @@ fn device_request_join_is_independent_of_order() {
         assert_eq!(DeviceRequest::read(value), said);
     }
     values.extend([&b"\x00"[..], b"\xff\xff", b"\x00\x09one"].map(EntryValue::new)); // As nobody here writes them.
-    let name = UserCode::random([0; 8]).entry();
+    let name = UserCode::random([0; 8]).entry_id();
     let join = |one: &EntryValue, other: &EntryValue| symbolon_core::crdt::Entry::join(&name, one, other);
     for a in &values {
         assert_eq!(join(a, a), *a);

@@ -83,7 +83,7 @@ fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {
 /// Ends whatever this subject has.
 fn cut_off(flow: &mut Flow, subject: CutoffSubject<'_>) {
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(86_400), subject.entry(), CutoffVector::one(replica, 1).write());
+    flow.world.view.entries.insert(later(86_400), subject.entry(), CutoffVector::singleton(replica, 1).write());
 }
 
 fn acting(token: &str) -> String {
@@ -173,7 +173,7 @@ fn revoking_original_grant_revokes_exchanged_tokens() {
             let refresh = first.refresh_token.as_deref().expect("web has a secret");
             assert_eq!(flow.revoke(&basic("web", SECRET), refresh), Ok(()));
         }),
-        ("user disabled", &|flow, _| flow.world.put_value(status::USERS, "eva", status::denied())),
+        ("user disabled", &|flow, _| flow.world.put_value(status::USERS, "eva", status::denied_value())),
         ("signed out everywhere", &|flow, _| cut_off(flow, CutoffSubject::User("eva"))),
         ("everybody", &|flow, _| cut_off(flow, CutoffSubject::Everybody)),
         ("app removed by its user", &|flow, _| cut_off(flow, CutoffSubject::Access { user: "eva", client: "web" })),

@@ -34,7 +34,7 @@ fn a_hint_outlives_its_key_on_every_node_until_the_key_is_withdrawn() {
     let id = cluster.ask(0, CreateClient(app)).expect("a valid client").id;
     let view = cluster.nodes[0].view.clone();
     let signer = view.jws_signer(JwsAlgorithm::Es256).expect("the node signs");
-    let sign = |sub| signer.jwt("JWT", &json!({ "iss": view.config.issuer, "aud": id, "sub": sub })).sign();
+    let sign = |sub| signer.build_jwt("JWT", &json!({ "iss": view.config.issuer, "aud": id, "sub": sub })).sign();
     let (hint, other) = (sign("eva"), sign("adam"));
     let signature = hint.rsplit_once('.').expect("a JWT").1;
     let forged = format!("{}.{signature}", other.rsplit_once('.').expect("a JWT").0);

@@ -110,7 +110,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
     assert!(
         matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: false, changes } if changes.is_empty())
     );
-    flow.world.put_value(status::CLIENTS, "web", status::denied());
+    flow.world.put_value(status::CLIENTS, "web", status::denied_value());
     assert!(
         matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: true, changes } if changes.len() == 1)
     );
@@ -124,7 +124,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
     flow.world.view.entries.insert(
         later(99_999),
         CutoffSubject::User("eva").entry(),
-        CutoffVector::one(replica, 1).write(),
+        CutoffVector::singleton(replica, 1).write(),
     );
     assert_eq!(flow.world.view.pending_logouts(), [sid]);
 }

@@ -49,7 +49,7 @@ impl Mcp {
                 Outcome::Work(Work::Fetch { address, source, .. }) => {
                     assert_eq!(source, UrlSource::SelfRegistered);
                     self.fetches += 1;
-                    known.learn(WorkResult::Fetched {
+                    known.record_result(WorkResult::Fetched {
                         address,
                         text: Some(self.document.to_string().into()),
                         is_fresh: true,
@@ -63,7 +63,7 @@ impl Mcp {
                 Change::Put(cell, value) => world.put_value(cell.collection, &cell.id, value),
                 // A value of another type reads as absent.
                 Change::Remove(cell) => {
-                    world.put_value(cell.collection, &cell.id, symbolon_core::state::status::denied())
+                    world.put_value(cell.collection, &cell.id, symbolon_core::state::status::denied_value())
                 }
                 Change::Enter { entry, value, expiry, .. } => drop(world.view.entries.insert(expiry, entry, value)),
                 _ => {}
@@ -144,7 +144,7 @@ impl Mcp {
 }
 
 fn query(client: &str, back: &str, more: &str) -> String {
-    let challenge = challenge(VERIFIER);
+    let challenge = pkce_challenge(VERIFIER);
     format!(
         "client_id={client}&redirect_uri={back}&response_type=code&code_challenge={challenge}&code_challenge_method=S256{more}"
     )
@@ -330,7 +330,8 @@ fn a_document_with_keys_requires_a_client_assertion() {
 fn only_the_user_can_send_the_browser_to_an_unverified_site() {
     let mut mcp = Mcp::new();
     let request = query(DOCUMENT, REDIRECT_URI, "");
-    for query in [format!("{request}&prompt=none"), format!("{request}&max_age=x"), Authorize::refusal(&request)] {
+    for query in [format!("{request}&prompt=none"), format!("{request}&max_age=x"), Authorize::denial_query(&request)]
+    {
         assert!(matches!(mcp.visit(&query), Authorization::Broken { .. }), "{query}");
     }
     let Authorization::Consent(page) = mcp.visit(&request) else { panic!("no consent page") };
@@ -339,7 +340,7 @@ fn only_the_user_can_send_the_browser_to_an_unverified_site() {
         (&*page.place, &*shown.resource, shown.publisher.as_deref()),
         ("agent.example", TOOLS, Some("agent.example"))
     );
-    assert!(matches!(mcp.visit(&Authorize::refusal(&page.request)), Authorization::Back(_)));
+    assert!(matches!(mcp.visit(&Authorize::denial_query(&page.request)), Authorization::Back(_)));
     mcp.edit(json!({ "for": [] }));
     let Authorization::Barred(page) = mcp.visit(&request) else { panic!("not barred") };
     assert!(matches!(mcp.visit(&page.back), Authorization::Back(_)));
@@ -355,7 +356,7 @@ fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
     {
         let request = query(client, back, "");
         let Authorization::SignIn { app, .. } = mcp.ask(Authorize::new(&request, None)) else { panic!("{request}") };
-        let refusal = mcp.ask(Authorize::new(&Authorize::refusal(&request), None));
+        let refusal = mcp.ask(Authorize::new(&Authorize::denial_query(&request), None));
         assert_eq!(matches!(refusal, Authorization::Back(_)), !app.is_unverified, "{request}");
     }
 }

@@ -47,7 +47,7 @@ impl Fixture {
         world.put("eva", &EVA);
         let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        let (_, session) = session::issue(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
+        let (_, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
         Fixture { world, session }
     }
 
@@ -168,7 +168,7 @@ fn what_ends_a_session_ends_the_tokens() {
     let config = |id: &'static str| {
         move |world: &mut World| Arc::make_mut(&mut world.view.config).tokens.password_login = id.into()
     };
-    assert_eq!(refused(&|world| world.put_value(status::USERS, "eva", status::denied())), "invalid_grant");
+    assert_eq!(refused(&|world| world.put_value(status::USERS, "eva", status::denied_value())), "invalid_grant");
     assert_eq!(refused(&|world| world.put("eva", &Sub([8; 16]))), "invalid_grant", "another person");
     assert_eq!(refused(&|world| world.now = Wall(NOW.0 + 600_000)), "invalid_grant", "it ends with its token");
     assert_eq!(refused(&|world| world.delete_client("direct")), "missing", "peers are asked about the client");

@@ -1,6 +1,6 @@
 //! Authorization requests as apps send them: which are accepted, and which errors the others get.
 
-use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, challenge};
+use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, pkce_challenge};
 use symbolon_core::request::Outcome;
 use symbolon_core::state::Client;
 
@@ -129,7 +129,7 @@ fn loopback_redirect_uri_accepts_any_port() {
         let query = format!(
             "client_id=phone&{}&response_type=code&scope=openid&code_challenge={}&code_challenge_method=S256",
             pair("redirect_uri", named),
-            challenge(VERIFIER)
+            pkce_challenge(VERIFIER)
         );
         !matches!(flow.authorize(&query, true), Authorization::Broken { .. })
     };
@@ -174,19 +174,19 @@ fn rejected_request_reports_cause_and_remedy_to_operators() {
         (flow.query("").replace("=code&", "=token&"), "only response_type=code"),
         (flow.query("").replace("openid+email+read", "openid,email"), "separate scopes with spaces"),
     ] {
-        let why = flow.authorize(&query, true).refusal().expect("it is refused");
+        let why = flow.authorize(&query, true).describe_refusal().expect("it is refused");
         assert!(why.contains(words), "{why}");
     }
     // Prompting the person, or their declining, does not count as a refused request.
-    for query in [flow.query(""), symbolon_core::oauth::Authorize::refusal(&flow.query(""))] {
-        assert_eq!(flow.authorize(&query, true).refusal(), None, "{query}");
+    for query in [flow.query(""), symbolon_core::oauth::Authorize::denial_query(&flow.query(""))] {
+        assert_eq!(flow.authorize(&query, true).describe_refusal(), None, "{query}");
     }
     for query in [flow.query(""), flow.query("&prompt=none")] {
-        assert_eq!(flow.authorize(&query, false).refusal(), None, "{query}");
+        assert_eq!(flow.authorize(&query, false).describe_refusal(), None, "{query}");
     }
     let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     web.grants.clear();
     flow.world.register("web", web);
-    let why = flow.authorize(&flow.query(""), true).refusal().expect("it is refused");
+    let why = flow.authorize(&flow.query(""), true).describe_refusal().expect("it is refused");
     assert!(why.contains("grant_types"), "{why}");
 }

@@ -164,7 +164,7 @@ fn client_cutoff_revokes_existing_tokens_but_not_later_ones() {
     let mut world = World::new();
     let before = world.issued("").access_token;
     let cut = |world: &mut World, subject: CutoffSubject<'_>, number| {
-        let names = CutoffVector::one(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
+        let names = CutoffVector::singleton(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
         world.view.entries.insert(later(86_400), subject.entry(), names.write());
     };
     cut(&mut world, CutoffSubject::Client("post"), 1);
@@ -204,7 +204,7 @@ fn unknown_key_is_looked_up_only_for_otherwise_valid_tokens() {
 fn withdrawn_key_is_rejected_without_peer_lookup() {
     let mut world = World::new();
     let (token, kid) = (world.issued("").access_token, world.keys[0].published.kid.clone());
-    world.put_value(status::KEYS, &kid, status::denied());
+    world.put_value(status::KEYS, &kid, status::denied_value());
     assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::WithdrawnKey));
     assert_eq!(jwks(&world.view, NOW), json!({"keys": []}));
     world.view.token_keys.remove(&kid);

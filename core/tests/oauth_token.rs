@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use symbolon_core::keys::{MAX_ACCESS_TTL, thumbprint};
 use symbolon_core::oauth::{OAuthError, TokenReply};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, ClientSecret, DataKey, FormerSecret, MAX_ACCESS_TTL_S, Readiness, Scope, status,
+    Client, ClientAuthMethod, ClientSecret, DataKey, MAX_ACCESS_TTL_S, PreviousSecret, Readiness, Scope, status,
 };
 use symbolon_core::time::Wall;
 
@@ -166,7 +166,7 @@ fn former_secret_is_valid_until_its_expiry() {
     let secret = |until| ClientSecret {
         creation: None,
         current: Sha256::digest("new").into(),
-        former: Some(FormerSecret { hash: Sha256::digest(SECRET).into(), until }),
+        former: Some(PreviousSecret { hash: Sha256::digest(SECRET).into(), until }),
         registration: None,
     };
     world.put("app", &secret(Wall(NOW.0 + 1)));
@@ -190,7 +190,7 @@ fn unknown_client_is_looked_up_and_deleted_client_is_rejected() {
     world.delete_client("never-seen");
     assert_refused(world.token(Some(&basic("never-seen", SECRET)), GRANT), "invalid_client", 401);
 
-    world.put_value(status::CLIENTS, "app", status::reinstated());
+    world.put_value(status::CLIENTS, "app", status::reinstated_value());
     assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Done(_)));
 }
 

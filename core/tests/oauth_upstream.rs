@@ -97,7 +97,7 @@ impl Fixture {
                     };
                     let address = call.address.clone();
                     self.calls.push(call);
-                    known.learn(WorkResult::Called { address, text: text.map(Arc::from), is_new: true });
+                    known.record_result(WorkResult::Called { address, text: text.map(Arc::from), is_new: true });
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
             }
@@ -192,7 +192,7 @@ fn upstream_sign_in_redirects_and_redeems_the_code() {
     assert_eq!(token.authorization.as_ref().expect("a secret").as_str(), basic("us+%26+them", "a%2Bb%2Fc"));
     let form: BTreeMap<String, String> =
         serde_urlencoded::from_str(token.form.as_ref().expect("a form")).expect("pairs");
-    assert_eq!(challenge(&form["code_verifier"]), asked["code_challenge"]);
+    assert_eq!(pkce_challenge(&form["code_verifier"]), asked["code_challenge"]);
     assert_eq!((form["code"].as_str(), &form["redirect_uri"]), ("c", &asked["redirect_uri"]));
     assert_eq!(play.calls.iter().filter(|call| call.form.is_some()).count(), 1, "a code is redeemed once");
 
@@ -273,7 +273,11 @@ fn cached_keys_are_fetched_again_when_none_matches() {
     let question = UpstreamCallback { upstream: "work".into(), answer, cookie: Some(cookie.into()) };
     let mut known = WorkResults::default();
     let mut learn = |path: &str, text: String, is_new: bool| {
-        known.learn(WorkResult::Called { address: format!("{PROVIDER_URL}{path}"), text: Some(text.into()), is_new });
+        known.record_result(WorkResult::Called {
+            address: format!("{PROVIDER_URL}{path}"),
+            text: Some(text.into()),
+            is_new,
+        });
         let (state, now) = (&play.world.view, play.world.reading());
         question.decide(&Context { state, known: &known, now, crypto: &play.world.crypto })
     };
@@ -441,7 +445,7 @@ fn disabled_and_unknown_users_are_denied() {
     let mut play = Fixture::new();
     let who = identity("1", json!({ "preferred_username": "ada" }));
     play.log_in(&who).expect("a new user");
-    play.world.put_value(status::USERS, "ada", status::denied());
+    play.world.put_value(status::USERS, "ada", status::denied_value());
     assert_eq!(play.log_in(&who).expect_err("she is disabled"), UpstreamFault::Disabled);
     let closed = Upstream { adds_users: false, ..upstream() };
     play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![closed], ..config() });

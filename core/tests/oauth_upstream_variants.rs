@@ -146,9 +146,9 @@ impl Provider {
             match question.decide(&on) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
                 Outcome::Work(Work::Call(call)) => {
-                    assert!(known.called(&call.address).is_none(), "{} is called twice", call.address);
+                    assert!(known.provider_response(&call.address).is_none(), "{} is called twice", call.address);
                     let (address, text) = (call.address.clone(), self.respond(&call).map(Arc::from));
-                    known.learn(WorkResult::Called { address, text, is_new: true });
+                    known.record_result(WorkResult::Called { address, text, is_new: true });
                     self.calls.push(call);
                 }
                 Outcome::Work(work) => panic!("{work:?}"),

@@ -95,7 +95,7 @@ fn redirect_uris_must_be_identical() {
         let refused = flow.authorize(&query(&flow, received), true);
         let Authorization::Broken { problem, .. } = &refused else { panic!("{received} is accepted") };
         assert_names(problem, *difference, received);
-        assert!(refused.refusal().is_some_and(|line| line.contains(difference.unwrap_or("redirect_uris"))));
+        assert!(refused.describe_refusal().is_some_and(|line| line.contains(difference.unwrap_or("redirect_uris"))));
 
         let Authorization::Back(back) = flow.authorize(&query(&flow, registered), true) else {
             panic!("{registered} is refused")

@@ -122,7 +122,7 @@ fn session_is_rejected_from_the_scheduled_time_without_a_write() {
     let node = &cluster.nodes[0];
     let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let schedule = node.view.offboarding_schedule("eva").unwrap();
-    let eva = Principal::Session(session::issue(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
+    let eva = Principal::Session(session::issue_session(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
     let accepted = [schedule.at.0 - 1, schedule.at.0].map(|ms| eva.require(&node.view, Wall(ms), &[]).is_ok());
     assert_eq!(accepted, [true, false]);
 }

@@ -63,7 +63,7 @@ fn partitioned(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
 #[test]
 fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     let mut cluster = cluster();
-    let mut index = UserIndex::of(&view(&cluster));
+    let mut index = UserIndex::from_view(&view(&cluster));
     for name in ["Anna ", "berta"] {
         cluster.ask(0, user("eva", name)).expect("a free name");
     }
@@ -78,7 +78,7 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
         assert!(matches!(cluster.ask(0, user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
         assert!(!renamed.is_name_unused(name), "a provider could assign {name}");
     }
-    for index in [index, UserIndex::of(&renamed)] {
+    for index in [index, UserIndex::from_view(&renamed)] {
         assert_eq!(index.candidate_ranges("ber", "", ""), [UserRange::after("")]);
     }
     assert_eq!(renamed.users_matching("ber", &UserRange::after("")).collect::<Vec<_>>(), ["eva"]);
@@ -252,7 +252,7 @@ fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> 
             Outcome::Missing(wanted, _) if known.is_not_found(&wanted) => return None,
             Outcome::Missing(wanted, _) => known.record_not_found(wanted),
             Outcome::Work(Work::AskDirectory(DirectoryQuery::Password { username, .. })) => {
-                known.learn(WorkResult::Attested(if username == name {
+                known.record_result(WorkResult::Attested(if username == name {
                     person.clone()
                 } else {
                     DirectoryResponse::Nobody
@@ -308,7 +308,7 @@ fn groups_that_already_collide_keep_working_but_get_no_further_namesake() {
 
 #[test]
 fn verified_addresses_and_former_names_are_withheld_by_claimant() {
-    use symbolon_core::state::Claimant::*;
+    use symbolon_core::state::NameClaimant::*;
 
     let mut cluster = cluster();
     let profile = json!({ "email": "ada@example.org", "email_verified": true });

@@ -8,7 +8,7 @@ use symbolon_core::replica::{Event, Row, Table};
 use symbolon_core::request::{Actor, Unavailable};
 use symbolon_core::state::{Activity, DataKey, EntryId, Scope, StatementKind};
 use symbolon_core::testkit::{self, PASSWORD, USER};
-use symbolon_core::wire::row::{self, Meta};
+use symbolon_core::wire::row::{self, MetaRow};
 
 use crate::common::cluster::{Cluster, Disk, ForceLookup, RevokeAll, config, scope};
 use crate::members_common::{PublishStatements, World};
@@ -60,13 +60,13 @@ fn expel(world: &mut World, index: usize) {
     world.settle();
 }
 
-fn edit_meta(disk: &mut Disk, edit: impl FnOnce(Meta) -> Meta) {
+fn edit_meta(disk: &mut Disk, edit: impl FnOnce(MetaRow) -> MetaRow) {
     let value = disk.get_mut(&(Table::Meta, row::META_KEY.to_vec())).expect("the node has booted");
-    *value = row::meta(&edit(row::read_meta(value).expect("a meta row")));
+    *value = row::encode_meta(&edit(row::read_meta(value).expect("a meta row")));
 }
 
 fn restore_on_new_machine(cluster: &mut Cluster, index: usize, mut backup: Disk) {
-    let meta = testkit::rows(&backup).find(|row| row.table == Table::Meta).expect("the node has booted");
+    let meta = testkit::disk_rows(&backup).find(|row| row.table == Table::Meta).expect("the node has booted");
     let meta = meta.mark_restored(cluster.now(index).wall).and_then(Row::with_restored_members);
     testkit::write(&mut backup, vec![meta.expect("a meta row")]);
     cluster.nodes[index].disk = backup;
@@ -273,7 +273,7 @@ fn survivor_lone_node_and_older_database_are_not_absent() {
     let (mut lone, mut older) = (Cluster::of(1), Cluster::of(2));
     switch_all_off(&mut lone, 62 * DAY_MS);
     switch_all_off(&mut older, 62 * DAY_MS);
-    edit_meta(&mut older.nodes[0].disk, |meta| Meta { active_at: None, ..meta });
+    edit_meta(&mut older.nodes[0].disk, |meta| MetaRow { active_at: None, ..meta });
     for mut cluster in [survivor, lone, older] {
         start(&mut cluster, 0);
         assert_serves(&mut cluster, 0);

@@ -95,7 +95,7 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
     cluster.run_ms(3_000);
     cluster.split(0, 1, true);
     cluster.split(0, 2, true);
-    let (entry, expiry) = (UserCode::random([1; 8]).entry(), cluster.now(0).wall.after(Duration::from_secs(600)));
+    let (entry, expiry) = (UserCode::random([1; 8]).entry_id(), cluster.now(0).wall.after(Duration::from_secs(600)));
     cluster.ask(0, RevokeAll(vec![(entry, expiry)]));
     cluster.run_ms(1_000);
     cluster.split(0, 1, false);

@@ -233,7 +233,7 @@ fn fast_clocks_recover_after_correction() {
     assert_eq!(holds(&cluster), [true; 3], "the one that was right gives it back");
     assert!((0..3).all(|index| reasons(&cluster, index).is_empty()));
     cluster.begin(0, scope("after"), None);
-    let stamp = cluster.nodes[0].view.cells.get(&CellId::of::<Scope>("after")).expect("written").touched();
+    let stamp = cluster.nodes[0].view.cells.get(&CellId::of::<Scope>("after")).expect("written").last_modified();
     assert_eq!(stamp.wall(), cluster.now(0).wall, "its stamps follow its clock again");
     cluster.run_ms(5_000);
     cluster.assert_converged();

@@ -119,7 +119,7 @@ fn a_removed_scope_does_not_come_back() {
     cluster.run_ms(100);
     cluster.split(0, 2, true);
     cluster.split(1, 2, true);
-    let kind = CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table");
+    let kind = CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table");
     cluster.ask(0, RemoveItem { kind, id: "read".into() }).expect("it is there");
     cluster.run_ms(10_000);
     assert!(cluster.nodes[2].view.get::<Scope>("read").is_some());

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use symbolon_core::admin::{AddUser, CreateClient, NewClientCredentials, Password};
 use symbolon_core::login::LogIn;
-use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, challenge};
+use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, pkce_challenge};
 use symbolon_core::replica::{CallId, Table};
-use symbolon_core::request::{AnyAnswer, Question, downcast_answer};
+use symbolon_core::request::{AnyResponse, Question, downcast_answer};
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::common::cluster::*;
@@ -51,7 +51,7 @@ fn code(cluster: &mut Cluster, app: &App) -> String {
     let query = format!(
         "client_id={}&response_type=code&scope=openid&code_challenge={}&code_challenge_method=S256",
         app.id,
-        challenge(VERIFIER)
+        pkce_challenge(VERIFIER)
     );
     let Authorization::Back(address) = cluster.ask(0, Authorize::new(&query, Some(app.cookie.clone().into()))) else {
         panic!("she is signed in")
@@ -68,7 +68,7 @@ fn redeem(cluster: &mut Cluster, index: usize, app: &App, code: &str) -> CallId 
 
 fn status(cluster: &mut Cluster, call: CallId) -> u16 {
     let (answer, _) = cluster.answers.remove(&call).expect("it was answered");
-    let answer: AnyAnswer = answer.expect("it was decided");
+    let answer: AnyResponse = answer.expect("it was decided");
     downcast_answer::<IssueToken>(answer).map_or_else(|error| error.status, |_| 200)
 }
 

@@ -18,7 +18,7 @@ fn define_many(cluster: &mut Cluster, index: usize, names: std::ops::Range<usize
 }
 
 fn removal(name: &str) -> RemoveItem {
-    RemoveItem { kind: CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table"), id: name.into() }
+    RemoveItem { kind: CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table"), id: name.into() }
 }
 
 fn remove(cluster: &mut Cluster, index: usize, name: &str) {

@@ -20,7 +20,7 @@ fn message_for(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
         changes: view.cells.vector().iter().collect(),
         digest,
         buckets: buckets.to_vec(),
-        purge_mark: view.entries.mark(),
+        purge_mark: view.entries.purge_mark(),
         ..Message::default()
     }
 }
@@ -40,7 +40,7 @@ fn receive(peer: &mut Peer, view: &View, message: Message) -> bool {
     };
     let incoming = IncomingMessage { incarnation: Incarnation(3), own: OWN, message, now: Tick(0) };
     let heard = peer.receive(incoming).expect("it contradicts nothing");
-    peer.compare(&local, &heard.after)
+    peer.compare_digests(&local, &heard.after)
 }
 
 #[test]

@@ -79,12 +79,12 @@ fn revocations_expire_permanently_by_each_nodes_clock() {
     assert_eq!(entry_counts(&cluster), [5, 5]);
     cluster.run_ms(2 * EPOCH_MS);
     assert_eq!(entry_counts(&cluster), [0, 0]);
-    assert!(cluster.nodes.iter().all(|node| node.view.entries.is_expired_for_ever(expiry)));
+    assert!(cluster.nodes.iter().all(|node| node.view.entries.is_permanently_expired(expiry)));
     // A clock that steps back across a reboot revives no expired entry.
     cluster.kill(0);
     cluster.nodes[0].skew_ms = -(2 * EPOCH_MS as i64);
     cluster.boot(0).expect("its disk is sound");
-    assert!(cluster.nodes[0].view.entries.is_expired_for_ever(expiry));
+    assert!(cluster.nodes[0].view.entries.is_permanently_expired(expiry));
     assert!(cluster.nodes[0].view.has_expired(expiry, cluster.now(0).wall));
 }
 

@@ -281,7 +281,7 @@ fn future_timestamp_is_merged_but_loses_conflicts() {
     assert_eq!((siblings, &*view.get::<Scope>(&name).expect("defined").description), (2, &*name));
     cluster.begin(0, scope("next"), None);
     let view = cluster.nodes[0].view.clone();
-    let next = view.cells.get(&CellId::of::<Scope>("next")).expect("written").touched();
+    let next = view.cells.get(&CellId::of::<Scope>("next")).expect("written").last_modified();
     assert_eq!(next.wall(), cluster.now(0).wall, "its clock was not dragged along");
 }
 
@@ -326,15 +326,15 @@ fn parts_of_one_delta_must_agree() {
 #[test]
 fn staged_delta_size_is_limited() {
     const { assert!(MAX_STAGED_CELLS >= 1_000_000, "a store of a million cells fits into one delta") };
-    let mut staging = symbolon_core::gossip::IncomingDelta::bounded(3);
+    let mut staging = symbolon_core::gossip::IncomingDelta::with_max_cells(3);
     let vector = symbolon_core::crdt::VersionVector::new();
     let cluster = Cluster::unpinned(2);
     let two = |index| {
         let cells = (1..=2).map(|seq| cell(&cluster, seq, Hlc(1))).collect();
         message::DeltaPart { cells, ..part(index, false, Vec::new()) }
     };
-    assert!(staging.take(&vector, two(0), Default::default()).is_ok());
-    assert_eq!(staging.take(&vector, two(1), Default::default()), Err(Reject::Oversized));
+    assert!(staging.stage_part(&vector, two(0), Default::default()).is_ok());
+    assert_eq!(staging.stage_part(&vector, two(1), Default::default()), Err(Reject::Oversized));
 }
 
 #[test]

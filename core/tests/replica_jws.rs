@@ -30,7 +30,7 @@ fn begin(cluster: &mut Cluster, index: usize, toy: Arc<ToyJws>) {
     let node = &mut cluster.nodes[index];
     node.disk.clear();
     node.crypto.jws = toy;
-    node.config = signing_with(&node.config, &JwsAlgorithm::FURTHER);
+    node.config = signing_with(&node.config, &JwsAlgorithm::OPTIONAL);
     cluster.boot(index).expect("an empty disk boots");
 }
 
@@ -185,7 +185,7 @@ fn rotations_are_bounded_and_every_record_is_read() {
     }
     let node = cluster.nodes[0].keys.node();
     let known = &cluster.nodes[1].view.nodes[&node].token_keys;
-    for algorithm in JwsAlgorithm::FURTHER {
+    for algorithm in JwsAlgorithm::OPTIONAL {
         assert_eq!(known.iter().filter(|key| key.algorithm() == algorithm).count(), max_keys(algorithm));
         assert!(signer(&cluster, 0, algorithm).is_some());
     }

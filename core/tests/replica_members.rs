@@ -256,7 +256,7 @@ fn statement_flood_does_not_affect_other_members() {
     let hash = sha2::Sha256::digest(&bytes);
     let name = std::array::from_fn(|at| hash[at]);
     assert!(Statement::from_bytes(&bytes).is_some());
-    assert!(Statement::of_entry(name, &EntryValue::new(&bytes)).is_none());
+    assert!(Statement::from_entry(name, &EntryValue::new(&bytes)).is_none());
 }
 
 #[test]

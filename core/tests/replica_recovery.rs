@@ -51,8 +51,8 @@ fn lose_database(cluster: &mut Cluster, index: usize) {
 
 fn restore(cluster: &mut Cluster, index: usize, backup: &Disk) {
     let mut disk = backup.clone();
-    disk.extend(testkit::after_loss(&cluster.nodes[index].disk));
-    let meta: Row = testkit::rows(&disk).find(|row| row.table == Table::Meta).expect("the node has booted");
+    disk.extend(testkit::disk_after_loss(&cluster.nodes[index].disk));
+    let meta: Row = testkit::disk_rows(&disk).find(|row| row.table == Table::Meta).expect("the node has booted");
     testkit::write(&mut disk, vec![meta.mark_restored(cluster.now(index).wall).expect("a meta row")]);
     cluster.nodes[index].disk = disk;
     restart(cluster, index);
@@ -61,7 +61,7 @@ fn restore(cluster: &mut Cluster, index: usize, backup: &Disk) {
 #[track_caller]
 fn assert_unconfirmed(cluster: &Cluster, index: usize, cause: RecoveryMark) {
     let view = &cluster.nodes[index].view;
-    assert_eq!(view.unconfirmed(), Some(cause));
+    assert_eq!(view.own_recovery_mark(), Some(cause));
     for list in [&view.readiness.reasons, &view.readiness.alarms] {
         assert!(list.iter().any(|(name, _)| *name == "unconfirmed"), "{list:?}");
     }
@@ -72,7 +72,7 @@ fn assert_unconfirmed(cluster: &Cluster, index: usize, cause: RecoveryMark) {
 fn assert_all_serve(cluster: &Cluster) {
     for node in &cluster.nodes {
         assert!(node.view.readiness.is_ready() && node.view.readiness.alarms.is_empty(), "{:?}", node.view.readiness);
-        assert_eq!(node.view.unconfirmed(), None);
+        assert_eq!(node.view.own_recovery_mark(), None);
     }
     cluster.assert_converged();
 }
@@ -191,7 +191,7 @@ fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_an
     (0..2).for_each(|index| restore(&mut cluster, index, &backups[index]));
     cluster.run_ms(ALONE_MS);
     (0..2).for_each(|index| assert_unconfirmed(&cluster, index, RecoveryMark::Restored));
-    assert_eq!(cluster.nodes[0].view.mark_of(cluster.nodes[1].keys.node()), Some(RecoveryMark::Restored));
+    assert_eq!(cluster.nodes[0].view.recovery_mark_of(cluster.nodes[1].keys.node()), Some(RecoveryMark::Restored));
     assert_eq!(cluster.ask(0, AcceptDatabase).expect("it is unconfirmed").administrators, [USER, "root"]);
     cluster.run_ms(10_000);
     assert_all_serve(&cluster);
@@ -256,7 +256,7 @@ fn joining_node_uses_its_users_file_only_for_bootstrap() {
     [one, two].into_iter().for_each(|index| cluster.split(0, index, true));
     cluster.pin_all();
     cluster.run_ms(ALONE_MS);
-    assert_eq!(cluster.nodes[one].view.unconfirmed(), Some(RecoveryMark::Joining), "n3 cannot confirm n2");
+    assert_eq!(cluster.nodes[one].view.own_recovery_mark(), Some(RecoveryMark::Joining), "n3 cannot confirm n2");
     [one, two].into_iter().for_each(|index| cluster.split(0, index, false));
     cluster.run_ms(ALONE_MS);
     assert_all_serve(&cluster);
@@ -284,5 +284,5 @@ fn review_omits_disabled_administrators() {
     let mut cluster = Cluster::of(1);
     cluster.reconfigure(0, with_root());
     cluster.ask(0, SetDisabled { name: "root".into(), disabled: true }).expect("root was imported");
-    assert_eq!(RecoveryReview::of(&cluster.nodes[0].view).administrators, [USER]);
+    assert_eq!(RecoveryReview::from_view(&cluster.nodes[0].view).administrators, [USER]);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use symbolon_core::replica::{BootError, Row, Table};
 use symbolon_core::state::EntryId;
-use symbolon_core::testkit::rows;
+use symbolon_core::testkit::disk_rows;
 use symbolon_core::wire::row;
 
 use crate::common::cluster::{Cluster, Disk, RevokeAll};
@@ -32,7 +32,7 @@ fn as_version_1(disk: &Disk) -> Disk {
 
 fn upgrade(disk: &Disk) -> Result<Disk, BootError> {
     let place = |row: Row| ((row.table, row.key), row.value.unwrap_or_default());
-    rows(disk).map(|row| row.upgrade().map(place)).collect()
+    disk_rows(disk).map(|row| row.upgrade().map(place)).collect()
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn separately_upgraded_members_converge() {
 #[test]
 fn upgrade_reports_malformed_rows_and_keeps_current_ones() {
     let cluster = Cluster::of(1);
-    for row in rows(&cluster.nodes[0].disk) {
+    for row in disk_rows(&cluster.nodes[0].disk) {
         assert_eq!(row.clone().upgrade(), Ok(row));
     }
     let bad = |table, key: &[u8], value: &[u8]| {

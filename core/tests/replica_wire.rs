@@ -11,14 +11,14 @@ use symbolon_core::crypto::{JwsPublicKey, Secret32, node_id};
 use symbolon_core::fault::Reject;
 use symbolon_core::state::{
     CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, Credential, CutoffVector, EntryId,
-    EntryKind, EntryValue, FormerSecret, Group, KeyStage, Membership, NodeRecord, Profile, PublishedKey, Scope, Sub,
-    UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
+    EntryKind, EntryValue, Group, KeyStage, Membership, NodeRecord, PreviousSecret, Profile, PublishedKey, Scope,
+    Sub, UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
 use symbolon_core::wire::message::{self, Body, DeltaPart, FrameRefusal, Message, WireEntry};
 use symbolon_core::wire::record;
-use symbolon_core::wire::row::{self, Meta};
+use symbolon_core::wire::row::{self, MetaRow};
 
 const CLUSTER: [u8; 16] = *b"cluster of tests";
 
@@ -45,14 +45,14 @@ fn value<T: CollectionValue>(value: &T) -> (Collection, Value) {
 }
 
 fn values() -> Vec<(Collection, Value)> {
-    let former = Some(FormerSecret { hash: [2; 32], until: Wall(9) });
+    let former = Some(PreviousSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
     let profile = Profile { name: Some("Ada".into()), email_verified: Some(true), claims, ..Profile::default() };
     vec![
         value(&client()),
         value(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
-        (status::CLIENTS, status::denied()),
-        (status::KEYS, status::reinstated()),
+        (status::CLIENTS, status::denied_value()),
+        (status::KEYS, status::reinstated_value()),
         value(&Scope { description: "read".into() }),
         value(&WrappingKeyMeta { created: Wall(7) }),
         value(&profile),
@@ -114,7 +114,7 @@ fn cutoff() -> WireEntry {
         kind: EntryKind::CUTOFF,
         id: [2; 16],
         expiry: Wall(10),
-        value: CutoffVector::one(replica(1), 3).write(),
+        value: CutoffVector::singleton(replica(1), 3).write(),
     }
 }
 
@@ -186,15 +186,15 @@ fn messages_match_golden_files() {
     let bytes = message::encode(&Body::Refusal(refusal.clone()));
     assert_golden("refusal-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Refusal(refusal)));
-    let mut later = message::encode_wrapping_question(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]);
+    let mut later = message::encode_wrapping_key_request(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]);
     later[1] = message::VERSION + 1;
-    assert_eq!(message::decode_wrapping_question(&later), Err(Reject::Version));
+    assert_eq!(message::decode_wrapping_key_request(&later), Err(Reject::Version));
     assert_eq!(message::decode(&later), Err(Reject::Version));
     assert_golden(
         "wrapping-question-v2.hex",
-        &message::encode_wrapping_question(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]),
+        &message::encode_wrapping_key_request(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]),
     );
-    assert_golden("wrapping-answer-v2.hex", &message::encode_wrapping_answer(&[&Secret32::new([2; 32])]));
+    assert_golden("wrapping-answer-v2.hex", &message::encode_wrapping_key_response(&[&Secret32::new([2; 32])]));
 }
 
 #[test]
@@ -221,27 +221,27 @@ fn records_marks_and_values_match_golden_files() {
 #[test]
 fn rows_match_golden_files() {
     let key = CellId::of::<Client>("shop");
-    assert_golden("row-cell-v2.hex", &[row::cell_key(&key), row::cell(&cell())].concat());
-    assert_eq!(row::read_cell_row(&row::cell(&cell())), Ok(cell()));
-    let mark = row::mark(5, Some((6, [7; 64])));
+    assert_golden("row-cell-v2.hex", &[row::cell_key(&key), row::encode_cell(&cell())].concat());
+    assert_eq!(row::read_cell_row(&row::encode_cell(&cell())), Ok(cell()));
+    let mark = row::encode_mark(5, Some((6, [7; 64])));
     assert_golden("row-mark-v2.hex", &[row::mark_key(replica(1)), mark.clone()].concat());
     assert_eq!(row::read_mark(&mark), Ok((5, Some((6, [7; 64])))));
-    assert_golden("row-record-v2.hex", &row::record(&signed_record()));
+    assert_golden("row-record-v2.hex", &row::encode_record(&signed_record()));
     let (key, value) =
-        (row::entry_key(EntryId::new(EntryKind::CUTOFF, [2; 16])), row::entry(Wall(2), &cutoff().value));
+        (row::entry_key(EntryId::new(EntryKind::CUTOFF, [2; 16])), row::encode_entry(Wall(2), &cutoff().value));
     assert_golden("row-expiring-v2.hex", &[key.clone(), value.clone()].concat());
     assert_eq!(row::read_entry(&key, &value), Ok((EntryKind::CUTOFF, [2; 16], Wall(2), cutoff().value)));
-    let meta = Meta {
+    let meta = MetaRow {
         incarnation: Incarnation(1),
         clock: Hlc(2),
         floor: vec![(replica(1), 3)],
         digest: Digest([4; 16]),
         purge_mark: Wall(5),
-        ..Meta::default()
+        ..MetaRow::default()
     };
-    assert_golden("row-meta-v2.hex", &row::meta(&meta));
-    assert_eq!(row::read_meta(&row::meta(&meta)), Ok(meta.clone()));
-    let meta = Meta {
+    assert_golden("row-meta-v2.hex", &row::encode_meta(&meta));
+    assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta.clone()));
+    let meta = MetaRow {
         put_back: Some(Wall(6)),
         active_at: Some(Wall(7)),
         deleted_until: Some(Wall(8)),
@@ -249,7 +249,7 @@ fn rows_match_golden_files() {
         has_restored_members: true,
         ..meta
     };
-    assert_eq!(row::read_meta(&row::meta(&meta)), Ok(meta));
+    assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta));
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn limits_of_the_encodings_are_reached() {
             hlc: Hlc(1),
             value: Some(Value::from_bytes(&vec![0; bytes])),
         };
-        let cell = row::cell(&Cell::from_ops(vec![op]).expect("one op"));
+        let cell = row::encode_cell(&Cell::from_ops(vec![op]).expect("one op"));
         row::read_cell_row(&cell).is_ok()
     };
     assert!(reads(MAX_VALUE_BYTES) && !reads(MAX_VALUE_BYTES + 1));
@@ -317,8 +317,8 @@ fn limits_of_the_encodings_are_reached() {
 /// Feeds the bytes to every decoder of external input.
 fn decode_all(bytes: &[u8]) {
     let _ = message::decode(bytes);
-    let _ = message::decode_wrapping_question(bytes);
-    let _ = message::decode_wrapping_answer(bytes);
+    let _ = message::decode_wrapping_key_request(bytes);
+    let _ = message::decode_wrapping_key_response(bytes);
     let _ = record::decode(&bytes.into(), [0; 64]);
     let _ = row::read_cell_key(bytes);
     let _ = row::read_mark_key(bytes);
@@ -327,7 +327,7 @@ fn decode_all(bytes: &[u8]) {
     let _ = row::read_entry(bytes, bytes);
     let _ = row::read_pinned(bytes);
     let _ = row::read_meta(bytes);
-    let _ = row::version(bytes);
+    let _ = row::row_version(bytes);
     let _ = row::read_cell_row(bytes);
     let _ = (Value::from_bytes(bytes).read::<Client>(), Value::from_bytes(bytes).read::<Profile>());
     let _ = CutoffVector::from_bytes(bytes);
@@ -343,8 +343,8 @@ proptest! {
     fn no_change_of_good_bytes_panics_a_decoder(at in any::<prop::sample::Index>(), new in any::<u8>(), cut in any::<prop::sample::Index>()) {
         let good = [
             message::encode(&Body::Message(Box::new(full_message()))),
-            row::cell(&cell()),
-            row::record(&signed_record()),
+            row::encode_cell(&cell()),
+            row::encode_record(&signed_record()),
             values()[0].1.raw().to_vec(),
         ];
         for mut bytes in good {

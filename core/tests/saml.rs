@@ -184,12 +184,13 @@ fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     cluster.run_ms(40_000);
     assert_eq!(field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
     let key = cluster.nodes[0].view.get::<SamlCertificate>(&before[0]).expect("it is stored").private_key.clone();
-    let mut values = cluster.nodes.iter().flat_map(|node| testkit::rows(&node.disk)).filter_map(|row| row.value);
+    let mut values = cluster.nodes.iter().flat_map(|node| testkit::disk_rows(&node.disk)).filter_map(|row| row.value);
     assert!(!values.any(|value| value.windows(key.len()).any(|bytes| bytes == key)));
     drop(values);
 
     (0..2).for_each(|index| cluster.kill(index));
-    let meta = testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let meta =
+        testkit::disk_rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
     let restored = meta.mark_restored(cluster.now(0).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
     cluster.boot(0).expect("an intact disk");

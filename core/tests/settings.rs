@@ -104,7 +104,9 @@ fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
         assert_eq!(*offered(&cluster, index)[0].client_secret, SECRET);
         sign_in(&mut cluster, index, "bob").expect("the provider applies");
         let has_secret = |bytes: &[u8]| bytes.windows(SECRET.len()).any(|window| window == SECRET.as_bytes());
-        assert!(!testkit::rows(&cluster.nodes[index].disk).filter_map(|row| row.value).any(|it| has_secret(&it)));
+        assert!(
+            !testkit::disk_rows(&cluster.nodes[index].disk).filter_map(|row| row.value).any(|it| has_secret(&it))
+        );
     }
     assert!(!format!("{:?}", cluster.nodes[0].view.settings).contains(SECRET));
 }

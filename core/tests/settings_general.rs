@@ -182,5 +182,5 @@ fn backups_from_a_fast_clock_neither_postpone_nor_displace_others() {
     let (schedule, day) = (BackupSchedule { interval: DAY * 2, keep: 2 }, |count: u32| Wall(0).after(DAY * count));
     let existing = [5, 900, 1, 901, 3].map(day);
     assert!(!schedule.is_due(&existing, day(6)) && schedule.is_due(&existing, day(7)));
-    assert_eq!(schedule.expired(&existing, day(5)), [day(1)]);
+    assert_eq!(schedule.expired_backups(&existing, day(5)), [day(1)]);
 }

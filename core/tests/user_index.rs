@@ -104,7 +104,7 @@ impl Fixture {
 #[test]
 fn indexed_search_matches_full_scan_after_changes() {
     let mut people = Fixture::new();
-    let mut index = UserIndex::of(&people.world.view);
+    let mut index = UserIndex::from_view(&people.world.view);
     people.assert_matches(&mut index);
     for round in 0..12 {
         for _ in 0..100 {
@@ -116,7 +116,7 @@ fn indexed_search_matches_full_scan_after_changes() {
             assert!(!people.world.view.cells.drop_empty(&[&all]).is_empty(), "who was deleted is forgotten");
         }
         people.assert_matches(&mut index);
-        people.assert_matches(&mut UserIndex::of(&people.world.view));
+        people.assert_matches(&mut UserIndex::from_view(&people.world.view));
     }
 }
 
@@ -124,7 +124,7 @@ fn indexed_search_matches_full_scan_after_changes() {
 fn search_for_a_rare_name_reads_few_profiles() {
     let mut people = Fixture::new();
     (1..3000).for_each(|number| people.put(number));
-    let mut index = UserIndex::of(&people.world.view);
+    let mut index = UserIndex::from_view(&people.world.view);
     let name = Some("Ada Lovelace".to_owned());
     people.world.put("person-0001234", &Profile { name, ..Profile::default() });
     index.update(&people.world.view);

@@ -130,7 +130,7 @@ async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_clus
     }
     let both = world.dir.path().join("both.pem");
     std::fs::write(&both, std::fs::read_to_string(&ca).expect("the CA") + &made.cert.pem()).expect("our directory");
-    let client = tls::client(Some(&both)).expect("a client");
+    let client = tls::node_client_config(Some(&both)).expect("a client");
     assert_eq!(presented(&world, client, NAME).await, Some(acme), "tls.cert does not cover the name");
     let mut validator = ClientConfig::clone(&anybody);
     validator.alpn_protocols = vec![ACME_TLS.to_vec()];
@@ -156,7 +156,7 @@ async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certifica
     let (dir, listener) = (directory(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
     let url = format!("https://{}/dir", listener.local_addr().expect("it is bound"));
     let (own, requests) = (settings(dir.path(), &[]), Arc::new(AtomicUsize::new(0)));
-    let acceptor = TlsAcceptor::from(tls::server(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
+    let acceptor = TlsAcceptor::from(tls::load_server_tls(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
     let counter = requests.clone();
     let ca = tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -210,10 +210,12 @@ fn init_writes_the_section_and_like_inherits_it_without_the_hook_and_the_own_hos
     );
     let first = init("n1", &flags).expect("init succeeds");
     let second = init("n2", "--like DIR/n1").expect("init succeeds");
-    assert!(second.enabled && second.accepts_terms && second.dns_hook.is_empty() && second.obstacle().is_some());
+    assert!(
+        second.enabled && second.accepts_terms && second.dns_hook.is_empty() && second.blocking_problem().is_some()
+    );
     assert_eq!((second.directory, second.challenge), (first.directory, ChallengeKind::Dns));
     assert_eq!(second.names, [NAME]);
-    assert!(tls::client(Some(&second.ca.expect("the CA file is copied"))).is_ok());
+    assert!(tls::node_client_config(Some(&second.ca.expect("the CA file is copied"))).is_ok());
     assert_eq!(init("n3", "--like DIR/n1 --acme-dns-hook hook").expect("init succeeds").dns_hook, ["hook"]);
 }
 
@@ -228,7 +230,7 @@ fn a_joining_node_keeps_its_own_options_and_never_adopts_a_command_or_a_path() {
             "dns_hook": ["other"], "ca": "other.pem", "eab_key_id": "a", "eab_secret_file": "identity.key",
         });
         let section: AcmeSection = serde_json::from_value(json!({ "options": options })).expect("a section");
-        let outcome = section.adopt(&config::read(&path, []).expect("it is valid")).ok();
+        let outcome = section.merge_into_config(&config::read(&path, []).expect("it is valid")).ok();
         (outcome, config::read(&path, []).expect("it is still valid").acme)
     };
     let (outcome, acme) = adopt("", "dns-01");

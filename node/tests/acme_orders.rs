@@ -56,7 +56,7 @@ impl State {
                 let request = CertReq::from_der(&decode(&payload["csr"])).expect("a CSR");
                 let key = P256(request.info.public_key.subject_public_key.raw_bytes().try_into().expect("P-256"));
                 let length = Duration::from_secs(if self.issues_due { 300 } else { 86_400 });
-                let validity = authority::from_now(SystemClock::default().now().wall, length);
+                let validity = authority::validity_from_now(SystemClock::default().now().wall, length);
                 let issued =
                     CertificateAuthority::generate().and_then(|ca| ca.issue(NAME, vec![NAME.into()], &key, validity));
                 self.certificates.push(issued.expect("a certificate"));
@@ -108,7 +108,8 @@ impl MockCa {
     async fn start(fault: Option<(&'static str, u16, u32)>) -> MockCa {
         let (dir, listener) = (directory(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
         let (own, url) = (settings(dir.path(), &[]), format!("https://{}", listener.local_addr().expect("a port")));
-        let acceptor = TlsAcceptor::from(tls::server(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
+        let acceptor =
+            TlsAcceptor::from(tls::load_server_tls(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
         let state = Arc::new(Mutex::new(State { url, fault, ..State::default() }));
         let shared = state.clone();
         tokio::spawn(async move {
@@ -223,7 +224,7 @@ async fn node_without_a_certificate_fails_only_readyz_and_only_while_a_peer_can_
     node.get("/readyz").await.expect(503);
     node.login("alice", "alice123").await.expect(200);
     // The peer is still reachable, but no longer ready.
-    peer.node.handle.leave();
+    peer.node.handle.begin_drain();
     node.ready().await;
     node.stop().await;
     peer.stop().await;

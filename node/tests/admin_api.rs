@@ -77,7 +77,8 @@ impl Api {
         });
         let group = json!({ "description": "Crew", "claims": claims });
         let own = [("groups/crew", group), ("users/bob", user), ("clients/notes", client)];
-        let plain = CollectionInfo::plain().map(|(kind, plain)| (format!("{}/one", kind.name), (plain.sample)(1)));
+        let plain =
+            CollectionInfo::crud_collections().map(|(kind, plain)| (format!("{}/one", kind.name), (plain.sample)(1)));
         let all: Vec<_> = own.into_iter().map(|(path, body)| (path.to_owned(), body)).chain(plain).collect();
         for (path, body) in &all {
             assert_eq!(self.put(path, body).await["changed"], true, "{path}");
@@ -263,7 +264,8 @@ async fn changed_read_only_fields_are_refused_by_name() {
         ("clients/notes", "client_secret", json!(SECRET.to_uppercase())),
         ("clients/notes", "denied", json!([])),
     ];
-    let plain = CollectionInfo::plain().map(|(kind, _)| (format!("{}/one", kind.name), "id", json!("two")));
+    let plain =
+        CollectionInfo::crud_collections().map(|(kind, _)| (format!("{}/one", kind.name), "id", json!("two")));
     for (path, name, value) in
         fixed.into_iter().map(|(path, name, value)| (path.to_owned(), name, value)).chain(plain)
     {
@@ -304,11 +306,13 @@ async fn every_list_links_to_its_next_page_until_it_is_complete() {
         api.call("POST", "users", &user).await.expect(201);
         api.call("POST", "clients", &json!({ "client_id": name, "client_name": name })).await.expect(201);
         api.put(&format!("groups/{name}"), &json!({})).await;
-        for (kind, plain) in CollectionInfo::plain() {
+        for (kind, plain) in CollectionInfo::crud_collections() {
             api.put(&format!("{}/{name}", kind.name), &(plain.sample)(1)).await;
         }
     }
-    let named = ["users", "groups", "clients"].into_iter().chain(CollectionInfo::plain().map(|(kind, _)| kind.name));
+    let named = ["users", "groups", "clients"]
+        .into_iter()
+        .chain(CollectionInfo::crud_collections().map(|(kind, _)| kind.name));
     for (path, field) in named.map(|name| (name, name)).chain([("groups/staff/members", "members")]) {
         let all = api.follow(path, field).await;
         assert!(all.len() >= 3, "{path}");
@@ -336,7 +340,7 @@ async fn audit_pages_return_each_entry_once_within_the_time_range() {
     for number in 0..12 {
         let (actor, action, subject) = ("operator".into(), "put".into(), format!("paged {number}"));
         let entry = AuditEntry { actor, action, subject, ..AuditEntry::default() };
-        api.world.node.handle.note(&entry, Wall((1000 + number / 4) * 1000));
+        api.world.node.handle.write_audit_entry(&entry, Wall((1000 + number / 4) * 1000));
     }
     for nodes in ["", "&nodes=all", "&nodes=node"] {
         for (range, numbers) in [("", 0..12), ("&until=1002", 0..8), ("&since=1001&until=1002", 4..8)] {

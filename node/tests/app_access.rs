@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::login::totp;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
@@ -79,7 +79,7 @@ async fn notes(world: &TestNode, rule: Value) -> (String, String) {
         ("response_type", "code"),
         ("scope", "openid profile"),
         ("state", "s"),
-        ("code_challenge", &challenge(VERIFIER)),
+        ("code_challenge", &pkce_challenge(VERIFIER)),
         ("code_challenge_method", "S256"),
     ];
     let secret = created["client_secret"].as_str().expect("it has one").to_owned();

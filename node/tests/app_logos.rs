@@ -6,7 +6,7 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::state::MAX_APP_LOGO_BYTES;
-use symbolon_server::recipes::known;
+use symbolon_server::recipes::built_in_recipe;
 use symbolon_server::setup::branding::Logo;
 
 use crate::common::browser::{Browser, ISSUER, html};
@@ -109,7 +109,7 @@ fn self_contained_svg_is_accepted() {
 fn bundled_logos_are_valid_and_belong_to_recipes() {
     let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("web/logos")).expect("a directory");
     for path in files.map(|file| file.expect("a file").path()).filter(|path| !path.ends_with("README.md")) {
-        assert!(path.file_stem().and_then(|name| known(name.to_str()?)).is_some(), "{path:?}");
+        assert!(path.file_stem().and_then(|name| built_in_recipe(name.to_str()?)).is_some(), "{path:?}");
         assert_eq!(parse(&std::fs::read_to_string(&path).expect("text")), Ok("image/svg+xml"), "{path:?}");
     }
 }

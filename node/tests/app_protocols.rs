@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 
 use serde_json::{Value, json};
 use symbolon_core::state::AppProtocol;
-use symbolon_server::recipes::{known, protocols};
+use symbolon_server::recipes::{built_in_recipe, protocols};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
@@ -113,7 +113,7 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
 
     // A recipe selects its protocol, unless the arguments describe an OAuth client.
     let is_own = |(protocol, recipe): &(AppProtocol, protocols::ProtocolRecipe)| {
-        *protocol == AppProtocol::ForwardAuth && known(recipe.name).is_none()
+        *protocol == AppProtocol::ForwardAuth && built_in_recipe(recipe.name).is_none()
     };
     let (_, recipe) = protocols::all_recipes().find(is_own).expect("a forward auth recipe");
     assert_eq!(node.run_json(&["recipe", "show", recipe.name], "")["protocol"], "forward_auth");

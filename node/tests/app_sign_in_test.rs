@@ -2,7 +2,7 @@
 
 use hyper::Request;
 use serde_json::json;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{FORM, TestNode, directory};
@@ -63,7 +63,7 @@ fn request(but: &str) -> String {
         ("response_type", "code"),
         ("redirect_uri", "https://wiki.example/back"),
         ("scope", "openid"),
-        ("code_challenge", &challenge(VERIFIER)),
+        ("code_challenge", &pkce_challenge(VERIFIER)),
         ("code_challenge_method", "S256"),
     ];
     let is_said = |name: &str| but.split('&').any(|pair| pair.split('=').next() == Some(name));

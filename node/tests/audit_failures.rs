@@ -19,7 +19,7 @@ async fn fill(world: &TestNode) -> Vec<String> {
         let (subject, refused) = (format!("case-{number}-"), is_failure.then(|| "the link has ended".to_owned()));
         failures.extend(is_failure.then(|| subject.clone()));
         let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
-        world.node.handle.note(&AuditEntry { subject, refused, ..entry }, Wall(now_ms + number / 10));
+        world.node.handle.write_audit_entry(&AuditEntry { subject, refused, ..entry }, Wall(now_ms + number / 10));
         if number % 50 == 49 {
             world.node.handle.flush_audit_log().await;
         }

@@ -9,7 +9,7 @@ use crate::password_link_flows::{self, command};
 
 /// Stores an entry with this timestamp.
 async fn store(world: &TestNode, at_ms: u64, entry: Value) {
-    world.node.handle.note(&serde_json::from_value(entry).expect("an entry"), Wall(at_ms));
+    world.node.handle.write_audit_entry(&serde_json::from_value(entry).expect("an entry"), Wall(at_ms));
     world.node.handle.flush_audit_log().await;
 }
 

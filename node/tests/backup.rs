@@ -328,8 +328,8 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     let pack = |name: &str, files: &[(&str, &str)]| {
         let file = fs::File::create(home.at(name)).expect("our directory");
         let mut writer = ArchiveWriter::begin(file, &manifest, None).expect("our file");
-        files.iter().for_each(|(name, file)| writer.add(name, path(&home.at(file))).expect("our file"));
-        writer.end(&keys, 0).expect("our file");
+        files.iter().for_each(|(name, file)| writer.add_file(name, path(&home.at(file))).expect("our file"));
+        writer.finish(&keys, 0).expect("our file");
     };
     pack("own.tar", &[("identity.key", "n1/identity.key"), ("symbolon.toml", "n1/symbolon.toml")]);
     home.refuses("own.tar", "new", &["--force"], "is not encrypted");
@@ -427,7 +427,7 @@ fn encrypted_data_decrypts_only_if_intact() {
     const CHUNK: usize = 1 << 20;
     let sealed = |length: usize| {
         let mut bytes = Vec::new();
-        seal(1).seal("a", &vec![7; length][..]).read_to_end(&mut bytes).expect("memory");
+        seal(1).encrypting_reader("a", &vec![7; length][..]).read_to_end(&mut bytes).expect("memory");
         bytes
     };
     let open = |secret: u8, name: &str, bytes: &[u8]| {
@@ -436,7 +436,7 @@ fn encrypted_data_decrypts_only_if_intact() {
     };
     for length in [0, 1, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK] {
         let bytes = sealed(length);
-        assert_eq!(bytes.len() as u64, BackupCipher::length(length as u64));
+        assert_eq!(bytes.len() as u64, BackupCipher::ciphertext_len(length as u64));
         assert!(open(1, "a", &bytes).is_some_and(|out| out == vec![7; length]), "{length}");
         assert!(open(1, "b", &bytes).is_none() && open(2, "a", &bytes).is_none(), "{length}");
     }

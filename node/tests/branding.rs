@@ -46,7 +46,7 @@ fn logo_format_is_detected_from_content() {
 
 #[test]
 fn white_text_must_be_readable_on_the_colour() {
-    let style = Accent::parse("#1d4ED8").expect("a dark blue").style();
+    let style = Accent::parse("#1d4ED8").expect("a dark blue").style_sheet();
     assert!(style.starts_with(":root { --accent: #1d4ed8; }"), "{style}");
     let problem = settings("accent = \"#ffcc00\"").expect_err("yellow is too light");
     let expected = "/s.toml:2: pages.accent: \"#ffcc00\" is too light: white text on it has a contrast ratio of \
@@ -112,7 +112,7 @@ fn logo_is_a_wordmark_if_it_is_twice_as_wide_as_high() {
         (svg("viewBox='0 0 0 0'"), false),
         (svg(""), false),
     ] {
-        let logo = Logo::of(image).expect("an image");
+        let logo = Logo::from_bytes(image).expect("an image");
         assert_eq!(logo.is_wordmark, expected, "{logo:?}");
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustls_pki_types::{CertificateDer, ServerName};
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -24,7 +24,7 @@ fn run(arguments: &[&str]) {
 /// The certificate presented to a client that trusts this CA and requests this server name.
 async fn served_certificate(world: &TestNode, ca: &Path, name: &'static str) -> Option<CertificateDer<'static>> {
     let stream = TcpStream::connect(world.node.address).await.expect("it listens");
-    let trust = tls::client(Some(ca)).expect("an authority");
+    let trust = tls::node_client_config(Some(ca)).expect("an authority");
     let stream = TlsConnector::from(trust).connect(ServerName::try_from(name).expect("a name"), stream).await.ok()?;
     stream.get_ref().1.peer_certificates()?.first().cloned()
 }
@@ -41,7 +41,7 @@ async fn running_node_loads_a_newly_issued_certificate() {
     run(&["certificate", "authority", &ca]);
     run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--host", "id.example.org"]);
     assert_eq!(served_certificate(&world, &own, "localhost").await, Some(before), "nobody has looked yet");
-    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
     renewed.expect("it looks often").expect("the new one is right");
     let first = served_certificate(&world, &other, "id.example.org").await.expect("the new one is served");
     assert_eq!(served_certificate(&world, &own, "localhost").await, None, "another authority signed it");
@@ -50,7 +50,7 @@ async fn running_node_loads_a_newly_issued_certificate() {
     let key = fs::read(home.join("tls/server.key")).expect("our file");
     run(&["certificate", "issue", "--config", &config, "--ca", &ca]);
     assert_eq!(fs::read(home.join("tls/server.key")).expect("our file"), key);
-    reloader.renewed(POLL_INTERVAL).await.expect("the new one is right");
+    reloader.reload_on_renewal(POLL_INTERVAL).await.expect("the new one is right");
     let second = served_certificate(&world, &other, "localhost").await.expect("it is served");
     assert_ne!(first, second);
 
@@ -59,7 +59,8 @@ async fn running_node_loads_a_newly_issued_certificate() {
     run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--new-key"]);
     let whole = fs::read(home.join("tls/server.pem")).expect("our file");
     fs::write(home.join("tls/server.pem"), cert).expect("our file");
-    let refused = reloader.renewed(POLL_INTERVAL).await.expect_err("they do not belong together").to_string();
+    let refused =
+        reloader.reload_on_renewal(POLL_INTERVAL).await.expect_err("they do not belong together").to_string();
     assert!(refused.contains("tls.cert and tls.key cannot be used"), "{refused}");
     assert_eq!(
         served_certificate(&world, &other, "localhost").await,
@@ -67,7 +68,7 @@ async fn running_node_loads_a_newly_issued_certificate() {
         "the former one is served on"
     );
     fs::write(home.join("tls/server.pem"), whole).expect("our file");
-    reloader.renewed(POLL_INTERVAL).await.expect("both are there");
+    reloader.reload_on_renewal(POLL_INTERVAL).await.expect("both are there");
     assert_ne!(served_certificate(&world, &other, "localhost").await, Some(second));
 }
 
@@ -94,9 +95,10 @@ fn commands_recognize_their_node_by_certificate_at_any_address() {
     let dir = tempfile::tempdir().expect("a directory");
     let home = dir.path().join("n1");
     run(&["init", &home.display().to_string(), "--listen", "192.0.2.1:8443"]);
-    let client = Client::trusting(Trust::Certificate(&home.join("tls/server.pem")), None).expect("it is there");
-    assert!(client.check("https://192.0.2.1:8443").is_ok());
-    assert!(client.check("http://192.0.2.1:8443").is_err(), "anybody could answer there");
+    let client =
+        Client::with_trust(ServerTrust::Certificate(&home.join("tls/server.pem")), None).expect("it is there");
+    assert!(client.check_origin("https://192.0.2.1:8443").is_ok());
+    assert!(client.check_origin("http://192.0.2.1:8443").is_err(), "anybody could answer there");
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer};
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::pki::tls::{self, CertificateReport, TlsError};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
@@ -24,7 +24,7 @@ fn text(path: impl AsRef<Path>) -> String {
 #[test]
 fn supported_key_types_are_served() {
     for name in ["p256.pem", "p384.pem", "rsa2048.pem", "ed25519.pem"] {
-        assert!(tls::server(&sample(name), &sample(name)).is_ok(), "{name}");
+        assert!(tls::load_server_tls(&sample(name), &sample(name)).is_ok(), "{name}");
     }
 }
 
@@ -66,7 +66,7 @@ fn each_unusable_pair_names_the_option_and_the_cause() {
     ];
     for (cert, private, option, cause) in cases {
         let case = format!("{} and {}", cert.display(), private.display());
-        match tls::server(&cert, &private).err() {
+        match tls::load_server_tls(&cert, &private).err() {
             Some(TlsError::File { key, problem, .. }) => {
                 assert!(key == option && problem.contains(cause), "{case}: {key}: {problem}");
             }
@@ -74,7 +74,7 @@ fn each_unusable_pair_names_the_option_and_the_cause() {
         }
     }
     for other in ["p384.pem", "rsa2048.pem"] {
-        assert!(matches!(tls::server(&good(), &sample(other)), Err(TlsError::Strangers { .. })), "{other}");
+        assert!(matches!(tls::load_server_tls(&good(), &sample(other)), Err(TlsError::Strangers { .. })), "{other}");
     }
 }
 
@@ -99,8 +99,8 @@ async fn commands_recognize_a_node_whose_chain_is_in_reverse_order() {
     let (ca, cert) = (dir.path().join("node/tls/ca.pem"), dir.path().join("node/tls/server.pem"));
     fs::write(&cert, text(ca) + &text(&cert)).expect("our file");
     let world = TestNode::start_in(dir, &[]).await;
-    let client = Client::trusting(Trust::Certificate(&cert), None).expect("a certificate");
-    let ready = client.ask(&format!("https://{}", world.node.address), ("GET", "/readyz"), None, None).await;
+    let client = Client::with_trust(ServerTrust::Certificate(&cert), None).expect("a certificate");
+    let ready = client.send_request(&format!("https://{}", world.node.address), ("GET", "/readyz"), None, None).await;
     assert_eq!(ready.map(|response| response.status), Ok(200));
 }
 
@@ -114,9 +114,9 @@ fn the_own_address_is_required_only_if_it_is_verified_or_the_cluster_ca_signed()
             environment.extend([("SYMBOLON_TLS__CERT", certificate), ("SYMBOLON_TLS__KEY", public.as_str())]);
         }
         environment.extend(more);
-        let judged = CertificateReport::in_file(&settings(dir.path(), &environment)).expect("a certificate");
+        let judged = CertificateReport::from_file(&settings(dir.path(), &environment)).expect("a certificate");
         // The samples are valid from the day on which they were generated.
-        let flaws = judged.flaws(SystemClock::default().now().wall).into_iter();
+        let flaws = judged.problems(SystemClock::default().now().wall).into_iter();
         flaws.filter(|(name, _)| *name == "certificate_name").map(|(_, detail)| detail).collect::<String>()
     };
     let (issuer, other) = ("SYMBOLON_CLUSTER__ISSUER", "https://id.example.org");

@@ -9,7 +9,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls_pki_types::CertificateDer;
 use serde_json::Value;
 use symbolon_core::time::Wall;
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::pki::authority::{CertificateAuthority, Validity};
 use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
 use symbolon_server::runtime::clock::SystemClock;
@@ -55,7 +55,7 @@ async fn every_operator_tool_reports_certificate_problems() {
     let world = TestNode::spawn(dir, &[], WriteGate::default()).await;
     let origin = format!("https://{listen}");
     // Usual callers refuse the certificate.
-    let anybody = Client::trusting(Trust::Anybody, None).expect("no file is read");
+    let anybody = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
     let get = async |path: &str| {
         let request = hyper::Request::get(path).body(Default::default()).expect("a path");
         let answer = anybody.exchange(&origin, request).await.expect("it listens");
@@ -111,7 +111,8 @@ fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
             time::OffsetDateTime::from_unix_timestamp(now().seconds() as i64 + days * 86_400).expect("a date");
         fs::write(&file, params.self_signed(&key).expect("a certificate").pem()).expect("our directory");
     };
-    let flaw = || CertificateReport::in_file(&settings).expect("a certificate").flaws(now()).pop().map(|flaw| flaw.0);
+    let flaw =
+        || CertificateReport::from_file(&settings).expect("a certificate").problems(now()).pop().map(|flaw| flaw.0);
     let renew = || symbolon(&["certificate", "authority", "--renew", &at(&home, "tls")]).status.code();
     shorten("Another CA", 1);
     assert_eq!((flaw(), renew()), (None, Some(2)));
@@ -133,8 +134,8 @@ fn expiry_warning_period_depends_on_certificate_lifetime() {
     let flaws = |life: u32, left: u32| {
         let ends = now().after(DAY * left + DAY / 2);
         issue_certificate(dir.path(), &["127.0.0.1"], Validity::Between(ends.before(DAY * life), ends));
-        let judged = CertificateReport::in_file(&settings(dir.path(), &[])).expect("a certificate");
-        judged.flaws(now()).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
+        let judged = CertificateReport::from_file(&settings(dir.path(), &[])).expect("a certificate");
+        judged.problems(now()).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
     };
     let soon = vec!["certificate_ends_soon"];
     assert_eq!((flaws(365, 31), flaws(365, 29)), (vec![], soon.clone()));
@@ -179,8 +180,8 @@ fn chain_must_include_the_intermediate_ca() {
     let knowing = ExpectedCertificate { ca: Some(&file), ..ExpectedCertificate::default() };
     let judged = |chain: &[&TestCertificate], expected: &ExpectedCertificate<'_>| {
         let chain: Vec<_> = chain.iter().map(|made| made.pem.clone()).collect();
-        let judged = CertificateReport::of(&chain, expected).expect("it can be read");
-        let flaws: Vec<_> = judged.flaws(now()).into_iter().map(|(name, _)| name).collect();
+        let judged = CertificateReport::from_chain(&chain, expected).expect("it can be read");
+        let flaws: Vec<_> = judged.problems(now()).into_iter().map(|(name, _)| name).collect();
         (flaws, judged.unknown_issuer().map(str::to_owned))
     };
     assert_eq!(judged(&[&own], &knowing), (vec!["certificate_chain"], None));

@@ -68,7 +68,7 @@ async fn a_node_replaces_a_certificate_that_is_valid_for_too_long_or_not_yet() {
         fs::write(cert, &before).expect("our file");
         let mut reloader = world.node.reloader(world.settings.clone());
         let limit = if is_replaced { TEST_TIMEOUT } else { Duration::from_millis(200) };
-        let renewed = tokio::time::timeout(limit, reloader.renewed(Duration::from_millis(20))).await;
+        let renewed = tokio::time::timeout(limit, reloader.reload_on_renewal(Duration::from_millis(20))).await;
         assert_eq!(matches!(renewed, Ok(Ok(()))), is_replaced, "{validity:?}");
         assert_eq!(fs::read_to_string(cert).expect("our file") != before, is_replaced, "{validity:?}");
         if is_replaced {

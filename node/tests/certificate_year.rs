@@ -12,7 +12,7 @@ use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
 use symbolon_server::cluster::join;
 use symbolon_server::cluster::members::PeerQueryError;
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::pki::certificate::VALIDITY;
 use symbolon_server::pki::tls;
 use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
@@ -84,12 +84,12 @@ async fn serve(dir: TempDir, clock: &Arc<OffsetClock>) -> TestNode {
 
 /// The certificate chain that the node serves now, whether or not it is trusted.
 async fn served_chain(world: &TestNode) -> Vec<CertificateDer<'static>> {
-    let client = Client::trusting(Trust::Anybody, None).expect("no file is read");
+    let client = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
     client.certificates(&world.settings.address).await.expect("it listens")
 }
 
 async fn certificate_status(world: &TestNode) -> CertificateReport {
-    CertificateReport::of(&served_chain(world).await, &ExpectedCertificate::of(&world.settings))
+    CertificateReport::from_chain(&served_chain(world).await, &ExpectedCertificate::from_settings(&world.settings))
         .expect("a certificate")
 }
 
@@ -97,7 +97,7 @@ async fn certificate_status(world: &TestNode) -> CertificateReport {
 async fn trusts(ca: &Path, world: &TestNode) -> bool {
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = ServerName::try_from("127.0.0.1").expect("an address");
-    TlsConnector::from(tls::client(Some(ca)).expect("an authority")).connect(name, stream).await.is_ok()
+    TlsConnector::from(tls::node_client_config(Some(ca)).expect("an authority")).connect(name, stream).await.is_ok()
 }
 
 /// A node that a member invited, before it serves.
@@ -125,15 +125,15 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
     assert!(key_of_authority(&first) && !key_of_authority(&second), "the key stays where it was");
 
     let other = first.node.handle.view().identity.node;
-    assert_eq!(second.node.members.others(), [other]);
-    assert_eq!(second.node.members.ask(other, "weather", b"").await, Err(PeerQueryError::Older));
+    assert_eq!(second.node.members.other_members(), [other]);
+    assert_eq!(second.node.members.send_query(other, "weather", b"").await, Err(PeerQueryError::Older));
 
     // A member without the authority invites a third one, which asks the others.
     let third = serve(joined("n3", &second).await, &clock).await;
     third.ready().await;
     assert!(!trusts(&first.ca(), &third).await);
     let mut reloader = third.node.reloader(third.settings.clone());
-    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
     renewed.expect("the first one signs").expect("it is right");
     assert!(trusts(&first.ca(), &third).await && !key_of_authority(&third));
 
@@ -141,16 +141,16 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
     let mut reloader = second.node.reloader(second.settings.clone());
     let mut renewals = 0;
     for day in (0..600).step_by(20) {
-        if certificate_status(&second).await.ends().distance(clock.wall()) < VALIDITY / 3 {
-            let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(POLL_INTERVAL)).await;
+        if certificate_status(&second).await.expires_at().distance(clock.wall()) < VALIDITY / 3 {
+            let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
             renewed.expect("a member signs").expect("it is right");
             renewals += 1;
         }
         let now = certificate_status(&second).await;
         assert!(
-            now.flaws(clock.wall()).is_empty() && now.has_same_issuer(&begun),
+            now.problems(clock.wall()).is_empty() && now.has_same_issuer(&begun),
             "day {day}: {:?}",
-            now.flaws(clock.wall())
+            now.problems(clock.wall())
         );
         clock.advance(DAY * 20);
     }
@@ -166,15 +166,20 @@ async fn node_without_a_reachable_ca_warns_before_expiry() {
     command(&["certificate", "authority", &ca]).await;
     command(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
     let world = serve(dir, &clock).await;
-    let client = Client::trusting(Trust::Anybody, None).expect("no file is read");
+    let client = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
     let mut reloader = world.node.reloader(world.settings.clone());
     let (mut told, first) = (Vec::new(), served_chain(&world).await);
     for day in (0..=370).step_by(5) {
         if [250, 360].contains(&day) {
-            tokio::time::timeout(RENEWAL_WAIT, reloader.renewed(POLL_INTERVAL)).await.expect_err("nobody renews it");
+            tokio::time::timeout(RENEWAL_WAIT, reloader.reload_on_renewal(POLL_INTERVAL))
+                .await
+                .expect_err("nobody renews it");
         }
-        let ready =
-            client.ask(&world.settings.address, ("GET", "/readyz"), None, None).await.expect("it answers").body;
+        let ready = client
+            .send_request(&world.settings.address, ("GET", "/readyz"), None, None)
+            .await
+            .expect("it answers")
+            .body;
         let alarms: Vec<&str> = ready["alarms"]
             .as_array()
             .into_iter()

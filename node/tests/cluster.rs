@@ -91,7 +91,7 @@ impl UnjoinedNodes {
     /// How many peers a node has pinned.
     async fn pinned(&self, place: usize) -> Value {
         let client = Client::new(Some(Path::new(&self.ca()))).expect("the CA of init");
-        let stats = client.ask(&self.origins[place], ("GET", "/api/gossip/stats"), None, None).await;
+        let stats = client.send_request(&self.origins[place], ("GET", "/api/gossip/stats"), None, None).await;
         stats.expect("it answers").body["peers"]["configured"].clone()
     }
 }

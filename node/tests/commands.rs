@@ -175,9 +175,15 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
     let credentials =
         json!({ "username": "admin", "password": word_after("has the password ").expect("a password") });
     let members = || {
-        let login = runtime.block_on(client.ask(&origin, ("POST", "/api/auth/login"), None, Some(&credentials)));
+        let login =
+            runtime.block_on(client.send_request(&origin, ("POST", "/api/auth/login"), None, Some(&credentials)));
         let cookie = login.expect("a response").cookie.expect("a session");
-        let list = runtime.block_on(client.ask(&origin, ("GET", "/api/admin/members"), Some(cookie.as_str()), None));
+        let list = runtime.block_on(client.send_request(
+            &origin,
+            ("GET", "/api/admin/members"),
+            Some(cookie.as_str()),
+            None,
+        ));
         list.expect("a response").body
     };
     let statuses = |list: &Value| {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use symbolon_server::config::options::{self, OptionKind};
-use symbolon_server::config::{Settings, docs, parse, parse_users, variables};
+use symbolon_server::config::{Settings, docs, parse, parse_env_file, parse_users};
 
 const FILE: &str = "/etc/symbolon/symbolon.toml";
 
@@ -23,7 +23,7 @@ fn an_empty_file_is_a_lone_node_on_loopback() {
     assert_eq!(settings.listen.to_string(), "127.0.0.1:8080");
     assert_eq!(settings.address, "https://127.0.0.1:8080");
     assert_eq!(settings.issuer, settings.address);
-    assert_eq!(settings.database(), Path::new("/etc/symbolon/data/symbolon.db"));
+    assert_eq!(settings.database_file(), Path::new("/etc/symbolon/data/symbolon.db"));
     assert_eq!(settings.gossip_ca, None);
 }
 
@@ -40,7 +40,7 @@ fn environment_overrides_the_file() {
 fn commands_read_the_variables_of_the_service_as_systemd_does() {
     let file = "# SYMBOLON_ISSUER=https://no.example\nSYMBOLON_HTTP__LISTEN=0.0.0.0:8443\n\n  SYMBOLON_NODE__NAME=\"n 1\" \nSYMBOLON_JOIN='a/b='\n\
                 PATH=/bin\nSYMBOLON_HTTP__LISTEN=0.0.0.0:443\n";
-    let found: Vec<_> = variables(file).into_iter().collect();
+    let found: Vec<_> = parse_env_file(file).into_iter().collect();
     let expected = [("HTTP__LISTEN", "0.0.0.0:443"), ("JOIN", "a/b="), ("NODE__NAME", "n 1")];
     assert_eq!(found, expected.map(|(name, value)| (format!("SYMBOLON_{name}"), value.to_owned())));
 }
@@ -140,7 +140,7 @@ fn upstream_providers_are_tables_of_their_own() {
     assert_eq!(upstream.groups, [("cn=it".to_owned(), "admins".to_owned())]);
     assert!(upstream.adds_users && !upstream.trusts_email && upstream.label() == "work");
     assert!(!format!("{settings:?}").contains("hush"), "no secret is shown");
-    let (after, kept) = read("", &[]).expect("right").reloaded(&settings);
+    let (after, kept) = read("", &[]).expect("right").after_reload(&settings);
     assert_eq!((after.upstreams, kept), (settings.upstreams, vec![]));
 }
 
@@ -293,14 +293,14 @@ fn reload_applies_some_options_and_reports_the_rest() {
             OptionKind::Text | OptionKind::Path | OptionKind::List => "https://other.example".to_owned(),
         };
         let new = read(text, &[(&variable, &changed)]).expect(option.key);
-        let (after, kept) = before.reloaded(&new);
+        let (after, kept) = before.after_reload(&new);
         // Secret values are never displayed.
         let secrets = |Settings { mail, .. }: &Settings| {
             [&mail.password, &mail.oauth.client_secret, &mail.oauth.refresh_token].map(|secret| secret.0.clone())
         };
         let is_new_secret = secrets(&after) != secrets(&before);
         let has_changed = is_new_secret || format!("{after:?}") != format!("{before:?}");
-        assert_eq!(has_changed, option.reloads(), "{}", option.key);
-        assert_eq!(kept, if option.reloads() { vec![] } else { vec![option.key] });
+        assert_eq!(has_changed, option.is_reloadable(), "{}", option.key);
+        assert_eq!(kept, if option.is_reloadable() { vec![] } else { vec![option.key] });
     }
 }

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use symbolon_core::login::operator::{PREFLIGHT_HEADER, SCHEME};
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 
 use crate::common::at;
 use crate::common::solo::SingleNode;
@@ -128,7 +128,7 @@ impl Pipeline {
         self.write("large/groups.toml", &text.collect::<String>());
         let dir = at(self.dir.path(), "large");
         assert_eq!(self.solo.run(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
-        let client = Client::trusting(Trust::Anybody, None).expect("it needs no file");
+        let client = Client::with_trust(ServerTrust::Anybody, None).expect("it needs no file");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let (forged, body) = (format!("{SCHEME} AAAA"), json!("x".repeat(64 << 10)));
         let headers = [("authorization", forged.as_str()), (PREFLIGHT_HEADER, forged.as_str())];

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::offset_clock::OffsetClock;
@@ -321,7 +321,7 @@ async fn open_wiki(secret: &str, browser: &mut Browser<'_>) -> String {
     let query = format!(
         "client_id=wiki&redirect_uri=https://wiki.example/back&response_type=code&scope=openid&code_challenge={}\
          &code_challenge_method=S256",
-        challenge(VERIFIER)
+        pkce_challenge(VERIFIER)
     );
     let back = browser.get(&format!("/authorize?{query}")).await.expect(303);
     let (_, code) = back.header("location").split_once("?code=").expect("a code");

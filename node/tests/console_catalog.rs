@@ -1,6 +1,6 @@
 //! The app catalog shows which recipes were tested against the real app.
 
-use symbolon_server::recipes::all_known;
+use symbolon_server::recipes::built_in_recipes;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{TestNode, directory};
@@ -21,7 +21,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     assert!(
         catalog.find("id=\"protocols\"").expect("the protocols") < catalog.find("data-tested").expect("a recipe")
     );
-    for (name, recipe) in all_known() {
+    for (name, recipe) in built_in_recipes() {
         let (_, entry) = catalog.split_once(&format!("?recipe={name}\"")).expect("every recipe is listed");
         let (is_tested, label) = marker(entry);
         assert_eq!(is_tested, !recipe.tried.is_empty(), "{name}");
@@ -32,7 +32,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
 
     // One tested and one untested recipe, whichever they currently are.
     for is_tested in [true, false] {
-        let mut recipes = all_known().iter().filter(|(_, recipe)| recipe.tried.is_empty() != is_tested);
+        let mut recipes = built_in_recipes().iter().filter(|(_, recipe)| recipe.tried.is_empty() != is_tested);
         let (name, recipe) = recipes.find(|(_, recipe)| recipe.ask.is_empty()).expect("such a recipe");
         let expected = recipe.tried.split_once(", ").map_or(&*recipe.guide[0], |(version, _)| version);
         let form = [("recipe", *name), ("name", *name), ("address", "https://app.example")];

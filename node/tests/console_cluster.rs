@@ -279,7 +279,7 @@ async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
     assert!(details.contains("data-events=") && details.contains("id=\"trace\" data-live"), "{details}");
 
     // A draining node still gossips, so only its own report shows that it is not ready.
-    other.node.handle.leave();
+    other.node.handle.begin_drain();
     shows_statuses(&one, ["healthy", "not_ready"]).await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     assert!(page.contains("<code>stopping</code>"), "{page}");
@@ -297,7 +297,7 @@ async fn a_change_of_status_reaches_an_open_overview() {
     let mut events = Events::open(&alice).await;
     events.until("event: statuses").await;
     events.until("data-status=\"healthy\"").await;
-    world.node.handle.leave();
+    world.node.handle.begin_drain();
     events.until("data-status=\"not_ready\"").await;
 }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use hyper::Request;
 use serde_json::json;
-use symbolon_import::File;
+use symbolon_import::InputFile;
 use symbolon_server::i18n::recognize;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
@@ -107,7 +107,7 @@ fn errors_and_notes_of_the_csv_reader_are_in_the_message_catalog() {
         b"\xff\x00",
     ];
     for bytes in files {
-        let parsed = symbolon_import::csv::read(&[File { name: "f".into(), bytes: bytes.to_vec().into() }]);
+        let parsed = symbolon_import::csv::read(&[InputFile { name: "f".into(), bytes: bytes.to_vec().into() }]);
         let notes = parsed.map_or_else(|errors| errors, |source| source.notes);
         assert!(!notes.is_empty());
         for note in notes {

@@ -44,7 +44,7 @@ async fn world_with_entries() -> TestNode {
     let world = TestNode::start_in(directory(), &OPTIONS).await;
     let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
     for at_s in ENTRIES_S {
-        world.node.handle.note(&entry, Wall(at_s * 1000));
+        world.node.handle.write_audit_entry(&entry, Wall(at_s * 1000));
     }
     world
 }

@@ -21,7 +21,7 @@ fn a_command_reaches_the_node_however_it_was_installed() {
         assert_eq!(home.command(&["node", "invite"]), command);
     }
     assert_eq!(
-        Deployment::of(Path::new("/srv/id/symbolon.toml")),
+        Deployment::detect(Path::new("/srv/id/symbolon.toml")),
         Deployment::Elsewhere("/srv/id/symbolon.toml".into())
     );
     assert_eq!(Deployment::Machine.command(&["node", "expel", "$(reboot)"]), "sudo symbolon node expel '$(reboot)'");

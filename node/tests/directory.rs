@@ -405,7 +405,7 @@ async fn directory_account_state_applies_to_every_sign_in_method() {
     let slapd = Slapd::start(&tls(&dir), STATES, &format!("{policy}{people}"));
     let mut world = node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldaps)).await;
     world.settings.directory.id = "uid".to_owned();
-    let ldap = Ldap::of(&world.settings.directory).expect("its files are there").expect("there is one");
+    let ldap = Ldap::from_settings(&world.settings.directory).expect("its files are there").expect("there is one");
     for (number, (state, by_password, by_passkey)) in cases.into_iter().enumerate() {
         let username = format!("p{number}");
         let password =
@@ -450,7 +450,7 @@ fn bind_password_is_read_from_each_supported_source() {
         std::fs::remove_file(&file).ok();
         std::fs::write(&file, password).expect("our directory");
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).expect("our file");
-        let made = Ldap::of(&settings.directory);
+        let made = Ldap::from_settings(&settings.directory);
         assert_eq!(made.is_ok(), is_good, "{password:?} with mode {mode:o}");
         if let Err(problem) = made {
             assert!(problem.to_string().starts_with("directory.password_file: "), "{problem}");
@@ -481,7 +481,8 @@ async fn users_are_identified_by_their_directory_id() {
     let mut world = node(&slapd, dir, &urls).await;
     for id in ["entryUUID", "objectGUID"] {
         world.settings.directory.id = id.to_owned();
-        let ldap = Ldap::of(&world.settings.directory).expect("its files are there").expect("there is one");
+        let ldap =
+            Ldap::from_settings(&world.settings.directory).expect("its files are there").expect("there is one");
         let ask = |inquiry| async { ldap.attest(inquiry).await.expect("nobody else asks") };
         let (username, password) = ("ada".to_owned(), "lovelace".to_owned().into());
         let ada = ask(DirectoryQuery::Password { username, password }).await;
@@ -505,7 +506,7 @@ async fn users_are_identified_by_their_directory_id() {
     }
 
     // A person who is locked in the directory stays out, although their entry still exists.
-    let ldap = Ldap::of(&world.settings.directory).expect("its files are there").expect("there is one");
+    let ldap = Ldap::from_settings(&world.settings.directory).expect("its files are there").expect("there is one");
     for (lock, is_in) in
         [("userAccountControl: 512", true), ("userAccountControl: 514", false), ("nsAccountLock: TRUE", false)]
     {

@@ -205,7 +205,7 @@ async fn survey_finds_the_same_groups_as_a_sign_in() {
     ];
     let mapping = format!("groups = [\"cn=outer,{BASE} = crew\", \"cn=typo,{BASE} = other\", \"{BASE}\"]");
     let (_slapd, world) = start(&(entries(&[0, 1, 2, 3, 4]) + &more.concat()), &mapping).await;
-    let ldap = Ldap::of(&world.settings.directory).expect("valid files").expect("a directory");
+    let ldap = Ldap::from_settings(&world.settings.directory).expect("valid files").expect("a directory");
     let mut survey = ldap.survey().expect("LDAP supports rechecks");
     let mut counts = Vec::new();
     for subjects in Vec::from_iter((0..5).map(uuid)).chunks(3) {
@@ -236,8 +236,9 @@ async fn server_without_tls_requires_the_plain_option() {
     for (url, is_plain) in [(&slapd.ldap, false), (&as_ldaps, false), (&slapd.ldap, true)] {
         let section = format!("[directory]\nurls = [\"{url}\"]\npeople = \"{BASE}\"\nplain = {is_plain}");
         std::fs::write(&config, format!("{text}\n{section}\n")).expect("a writable file");
-        let ldap =
-            Ldap::of(&crate::common::settings(dir.path(), &[]).directory).expect("valid").expect("a directory");
+        let ldap = Ldap::from_settings(&crate::common::settings(dir.path(), &[]).directory)
+            .expect("valid")
+            .expect("a directory");
         match ldap.survey().expect("LDAP supports rechecks").look_up(&[uuid(0)]).await {
             Ok(batch) => assert!(is_plain && batch.accounts.len() == 1, "{url}"),
             Err(problem) => assert!(!is_plain && problem.contains("directory.plain"), "{url}: {problem}"),

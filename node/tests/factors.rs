@@ -10,7 +10,7 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::login::totp;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
@@ -235,7 +235,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     let query = format!(
         "client_id={id}&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid&acr_values=2\
          &code_challenge={}&code_challenge_method=S256",
-        challenge(VERIFIER)
+        pkce_challenge(VERIFIER)
     );
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);

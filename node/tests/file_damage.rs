@@ -11,7 +11,7 @@ use std::sync::Arc;
 use rusqlite::Connection;
 use symbolon_core::crdt::{Digest, Hlc};
 use symbolon_core::replica::{Row, Table, WriteId};
-use symbolon_core::wire::row::{self, META_KEY, Meta};
+use symbolon_core::wire::row::{self, META_KEY, MetaRow};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::{Storage, StoreError, StoreReport};
 use symbolon_server::storage::store::{SqliteStorage, write_peers};
@@ -64,7 +64,7 @@ impl Rng {
         let (table, key) = (Table::ALL[self.within(0..6)], vec![self.within(0..30) as u8; 16]);
         // Long values overflow their page.
         let length = if self.within(0..10) == 0 { 3000 } else { self.within(1..300) };
-        let value = row::statement(&vec![self.within(0..256) as u8; length]);
+        let value = row::encode_statement(&vec![self.within(0..256) as u8; length]);
         Row { table, key, value: (self.within(0..6) > 0).then_some(value) }
     }
 }
@@ -132,7 +132,7 @@ impl History {
             if number == COMMITS / 2 {
                 open.connection().execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").expect("a checkpoint");
             }
-            let meta = row::meta(&Meta { clock: Hlc(number as u64), ..Meta::default() });
+            let meta = row::encode_meta(&MetaRow { clock: Hlc(number as u64), ..MetaRow::default() });
             let meta = Row { table: Table::Meta, key: META_KEY.to_vec(), value: Some(meta) };
             let batch: Vec<Row> = (0..20).map(|_| rng.row()).chain([meta]).collect();
             open.commit(&batch).expect("a commit");
@@ -199,7 +199,7 @@ fn a_damaged_database_opens_unchanged_or_is_rejected() {
                 let (_, meta) = rows.iter_mut().find(|((table, _), _)| *table == Table::Meta).expect("a meta row");
                 // The replica rejects an unreadable meta row, and skips unknown fields.
                 let Ok(fields) = row::read_meta(meta) else { return };
-                *meta = row::meta(&fields);
+                *meta = row::encode_meta(&fields);
                 assert!(history.includes(COMMITS - 1, &rows), "seed {seed}");
             }
             Err(error) if error.is_corrupt() => {
@@ -244,13 +244,19 @@ fn writes_of_a_build_without_checksums_are_not_damage() {
     let files = Files::new(&History::new(0).checkpointed, &[]);
     let mut rows = files.load().expect("it is intact");
     // That build copies a peer from the peers file, and ends before its first batch.
-    rows.insert((Table::Pinned, vec![1]), row::statement(b"peer"));
+    rows.insert((Table::Pinned, vec![1]), row::encode_statement(b"peer"));
     let pins = rows.clone().into_iter().filter(|((table, _), _)| *table == Table::Pinned);
     write_peers(&files.path("peers"), pins.map(|((_, key), value)| (key, value))).expect("our file");
-    files.connect().execute("INSERT INTO pinned VALUES (x'01', ?1)", [row::statement(b"peer")]).expect("a row");
+    files
+        .connect()
+        .execute("INSERT INTO pinned VALUES (x'01', ?1)", [row::encode_statement(b"peer")])
+        .expect("a row");
     assert!(files.load().is_ok_and(|loaded| loaded == rows));
 
     files.connect().execute("DELETE FROM expiring", []).expect("a batch");
-    files.connect().execute("UPDATE meta SET value = ?1", [row::meta(&Meta::default())]).expect("its meta row");
+    files
+        .connect()
+        .execute("UPDATE meta SET value = ?1", [row::encode_meta(&MetaRow::default())])
+        .expect("its meta row");
     assert!(files.load().is_ok());
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::geteuid;
-use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, Restriction, SHARED_WRITE, restrict};
+use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, RestrictOutcome, SHARED_WRITE, restrict_permissions};
 use tempfile::TempDir;
 
 use crate::common::trio::eventually;
@@ -129,11 +129,17 @@ fn files_of_another_user_may_be_shared_with_a_group_but_not_with_everyone() {
 #[test]
 fn restrict_skips_missing_files_and_sticky_directories() {
     let dir = tempfile::tempdir().expect("a directory");
-    assert_eq!(restrict(&dir.path().join("missing"), GROUP_AND_OTHERS).ok(), Some(Restriction::Unchanged));
+    assert_eq!(
+        restrict_permissions(&dir.path().join("missing"), GROUP_AND_OTHERS).ok(),
+        Some(RestrictOutcome::Unchanged)
+    );
     set_mode(dir.path(), 0o1777);
-    assert_eq!(restrict(dir.path(), SHARED_WRITE).ok(), Some(Restriction::Unchanged));
+    assert_eq!(restrict_permissions(dir.path(), SHARED_WRITE).ok(), Some(RestrictOutcome::Unchanged));
     set_mode(dir.path(), 0o777);
-    assert_eq!(restrict(dir.path(), SHARED_WRITE).ok(), Some(Restriction::Tightened { from: 0o777, to: 0o755 }));
+    assert_eq!(
+        restrict_permissions(dir.path(), SHARED_WRITE).ok(),
+        Some(RestrictOutcome::Tightened { from: 0o777, to: 0o755 })
+    );
 }
 
 #[test]

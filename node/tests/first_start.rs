@@ -260,7 +260,7 @@ async fn setup_page_requires_a_valid_link() {
         let filled = [("address", "https://id.example"), ("name", "thief"), ("password", PASSWORD)];
         place.fill_in(&bad, &filled).await.expect(403);
     }
-    assert!(key.admits(&token, now), "until its last moment");
+    assert!(key.is_valid_token(&token, now), "until its last moment");
     place.get("/ui/setup").await.expect(403);
 
     let (code, another) = place.run(&["setup"]);
@@ -280,7 +280,7 @@ async fn setup_page_requires_a_valid_link() {
 }
 
 fn token_of(key: &LinkKey, now: Wall) -> String {
-    token(&key.link(now))
+    token(&key.create_link(now))
 }
 
 #[tokio::test]

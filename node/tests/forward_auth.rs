@@ -225,9 +225,9 @@ async fn app_password_admits_a_script_and_never_reaches_the_app() {
     let world = world(ISSUER).await;
     let (mut eva, handle) = (signed_in(&world).await, &world.node.handle);
     let question = OpenSession { cookie: eva.cookies["symbolon_session"].clone().into() };
-    let session = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
+    let session = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
     let question = CreateAppPassword { session, client: "wiki".into(), name: "script".into(), lifetime: None };
-    let created = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
+    let created = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
     let basic = |password: &str| format!("Basic {}", STANDARD.encode(format!("eva:{password}")));
     let (right, wrong) = (basic(&created.password), basic("symb-aaaa-aaaa-aaaa-aaaa-aaaa"));
 
@@ -263,9 +263,9 @@ async fn username_with_a_colon_can_use_an_app_password() {
     let (mut browser, handle) = (Browser::new(&world), &world.node.handle);
     browser.json("/api/auth/login", json!({ "username": "a:b", "password": PASSWORD })).await.expect(200);
     let question = OpenSession { cookie: browser.cookies["symbolon_session"].clone().into() };
-    let session = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
+    let session = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
     let question = CreateAppPassword { session, client: "wiki".into(), name: "script".into(), lifetime: None };
-    let created = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
+    let created = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
     let basic = format!("Basic {}", STANDARD.encode(["a:b", &created.password].join(":")));
     assert_eq!(proxy(&world, CHECK, "", &[("authorization", &basic)]).await.expect(200).header("remote-user"), "a:b");
 }

@@ -388,6 +388,6 @@ fn client_address_comes_from_trusted_proxies_only() {
         for line in named {
             headers.append("x-forwarded-for", line.parse().expect("a header"));
         }
-        assert_eq!(callers.behind(peer, &headers).ip().to_string(), caller, "{peer} {named:?}");
+        assert_eq!(callers.client_address(peer, &headers).ip().to_string(), caller, "{peer} {named:?}");
     }
 }

@@ -392,6 +392,6 @@ fn verifying_process_accepts_a_browser_ticket_only_with_the_right_keytab() {
         .expect("its key");
     let VerifiedTicket { principal, output } = verify("127.0.0.1.keytab").expect("a valid ticket");
     assert!(principal.ends_with(&format!("@{REALM}")), "{principal}");
-    browser.step(Some(&token.reply(&output)), None).expect("the reply authenticates the service");
+    browser.step(Some(&token.response_token(&output)), None).expect("the reply authenticates the service");
     assert!(browser.is_complete());
 }

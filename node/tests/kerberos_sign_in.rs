@@ -217,7 +217,14 @@ async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed
 
     let values = json!({ "two_factor_groups": ["web"] });
     let policy = SetPolicies { values, replaces: true, author: None };
-    world.node.handle.ask(Actor::Operator, policy, None).await.expect("a running node").0.expect("a valid policy");
+    world
+        .node
+        .handle
+        .request(Actor::Operator, policy, None)
+        .await
+        .expect("a running node")
+        .0
+        .expect("a valid policy");
     // ada is in the group already, and zoe joins it at this sign-in. Neither may enroll with a ticket.
     for name in ["ada", "zoe"] {
         let mut browser = Browser::new(&world);

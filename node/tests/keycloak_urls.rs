@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::oauth::{MAX_FORM_BYTES, challenge};
+use symbolon_core::oauth::{MAX_FORM_BYTES, pkce_challenge};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory};
@@ -44,7 +44,7 @@ fn authorization(redirect_uri: &str) -> String {
         "{}?client_id=shop&redirect_uri={redirect_uri}&response_mode=fragment&response_type=code&scope=openid+roles&\
          nonce=n1&kc_idp_hint=github&code_challenge_method=S256&code_challenge={}",
         endpoint("auth"),
-        challenge(VERIFIER)
+        pkce_challenge(VERIFIER)
     )
 }
 

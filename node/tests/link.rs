@@ -16,20 +16,21 @@ use serde_json::json;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::link::{
-    FRAME_BYTES, HEADER_BYTES, Mode, Party, RequestTarget, Secret, SecretProof, Secrets, Status,
+    FRAME_BYTES, HEADER_BYTES, HandshakeParty, HandshakeStatus, RequestTarget, Secret, SecretMode, SecretProof,
+    Secrets,
 };
 use symbolon_core::login::operator;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_server::cluster::link::{
-    HEAD_BYTES, Identity, Link, Links, MAX_HANDSHAKES, MAX_IN_FLIGHT, MAX_PER_ADDRESS, MemberAddresses, Slots,
-    exporter,
+    HEAD_BYTES, HandshakeSlots, Identity, Link, Links, MAX_HANDSHAKES, MAX_IN_FLIGHT, MAX_PER_ADDRESS,
+    MemberAddresses, exporter_secret,
 };
 use symbolon_server::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::dial::TcpDial;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::handle::{Handle, Input, SharedState};
+use symbolon_server::runtime::handle::{DriverInput, Handle, SharedState};
 use symbolon_server::runtime::ports::{Clock, Net, Payload, PeerRequest};
 use symbolon_server::telemetry::{FactLogger, Metrics};
 use tempfile::TempDir;
@@ -110,7 +111,7 @@ async fn call(keys: &IdentityKeys, to: &Member) -> std::io::Result<TlsStream<Tcp
     let key = to.world.node.handle.view().nodes[&to.id()].gossip_key;
     let name = rustls_pki_types::ServerName::try_from("link").expect("a name");
     let stream = TcpStream::connect(to.port()).await?;
-    TlsConnector::from(Identity::new(keys.shared_signer()).client(key)).connect(name, stream).await
+    TlsConnector::from(Identity::new(keys.shared_signer()).client_config(key)).connect(name, stream).await
 }
 
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
@@ -221,23 +222,25 @@ async fn a_stolen_identity_alone_opens_no_link() {
     members.sort_by_key(Member::id);
     let (victim, target) = (&members[0], &members[1]);
     // An attacker has a member's identity file, but no link secret or a wrong one.
-    let other = Secrets::new(Mode::Required, Secret::new(OTHER.as_bytes()).ok(), None).expect("a secret");
-    for (secrets, status) in [(Secrets::default(), Status::AuthRequired), (other, Status::MacMismatch)] {
+    let other = Secrets::new(SecretMode::Required, Secret::new(OTHER.as_bytes()).ok(), None).expect("a secret");
+    for (secrets, status) in
+        [(Secrets::default(), HandshakeStatus::AuthRequired), (other, HandshakeStatus::MacMismatch)]
+    {
         let mut stream = victim.call(target).await;
         let view = victim.world.node.handle.view();
-        let party = Party {
+        let party = HandshakeParty {
             secrets: &secrets,
             cluster: view.config.cluster_id(),
             own: victim.id(),
             incarnation: view.identity.incarnation,
             peer: target.id(),
-            exporter: exporter(stream.get_ref().1).expect("the handshake is over"),
+            exporter: exporter_secret(stream.get_ref().1).expect("the handshake is over"),
         };
         let (hello, waiting) = party.hello();
         stream.write_all(&hello).await.expect("it reads");
         let mut answer = [0; FRAME_BYTES];
         stream.read_exact(&mut answer).await.expect("it says why");
-        assert_eq!(waiting.take(&answer), Err(status));
+        assert_eq!(waiting.verify_reply(&answer), Err(status));
         assert_eq!(stream.read(&mut answer).await.unwrap_or(0), 0, "and says no more");
     }
     assert_eq!(target.links(), 1, "the member's own link goes on");
@@ -256,7 +259,7 @@ async fn a_stolen_identity_alone_opens_no_link() {
 async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     let member = Member::start("required", Some(SECRET)).await;
     let secrets =
-        |text: &str| Secrets::new(Mode::Required, Secret::new(text.as_bytes()).ok(), None).expect("a secret");
+        |text: &str| Secrets::new(SecretMode::Required, Secret::new(text.as_bytes()).ok(), None).expect("a secret");
     let sync = RequestTarget { to: member.id().0, path: "/api/gossip/sync" };
     let proof = |text: &str, place, body: &[u8]| secrets(text).sign_request(place, body).map(|asked| *asked.header());
     let send = async |proof: Option<[u8; HEADER_BYTES]>, body: &'static str| {
@@ -304,7 +307,7 @@ async fn stolen_identity_alone_does_not_authenticate_an_operator() {
             Request::get(path).header("authorization", operator::sign(&signed, keys.signer(), now, [nonce; 16]));
         if let Some(secret) = secret {
             let secret = Secret::new(secret.as_bytes()).ok();
-            let secrets = Secrets::new(Mode::Required, secret, None).expect("a secret");
+            let secrets = Secrets::new(SecretMode::Required, secret, None).expect("a secret");
             let proof = secrets.sign_request(RequestTarget { to: member.id().0, path }, body).expect("it has one");
             request = request.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof.header()));
         }
@@ -341,11 +344,11 @@ async fn http_response_without_the_link_secret_is_rejected() {
     });
     let ask = async |mode| {
         let secrets = Secrets::new(mode, Secret::new(SECRET.as_bytes()).ok(), None).expect("a secret");
-        let http = HttpNet::new(Arc::new(TcpDial), tls::client(None).expect("no file is read"));
+        let http = HttpNet::new(Arc::new(TcpDial), tls::node_client_config(None).expect("no file is read"));
         Links::new(Arc::new(http), secrets).exchange(question(NodeId([1; 16]), &origin)).await
     };
-    assert_eq!(ask(Mode::Permissive).await, Ok(b"answer".to_vec()));
-    let refused = ask(Mode::Required).await.expect_err("it proves nothing");
+    assert_eq!(ask(SecretMode::Permissive).await, Ok(b"answer".to_vec()));
+    let refused = ask(SecretMode::Required).await.expect_err("it proves nothing");
     assert!(refused.problem.contains("auth_required"), "{refused:?}");
     thief.abort();
 }
@@ -361,19 +364,19 @@ async fn a_caller_that_hangs_up_on_the_answer_opens_nothing() {
     let (caller, called) = (&members[0], &members[1]);
     let mut stream = caller.call(called).await;
     let (secrets, view) = (Secrets::default(), caller.world.node.handle.view().clone());
-    let (hello, waiting) = Party {
+    let (hello, waiting) = HandshakeParty {
         secrets: &secrets,
         cluster: view.config.cluster_id(),
         own: caller.id(),
         incarnation: view.identity.incarnation,
         peer: called.id(),
-        exporter: exporter(stream.get_ref().1).expect("the handshake is over"),
+        exporter: exporter_secret(stream.get_ref().1).expect("the handshake is over"),
     }
     .hello();
     stream.write_all(&hello).await.expect("it reads");
     let mut answer = [0; FRAME_BYTES];
     stream.read_exact(&mut answer).await.expect("it answers");
-    assert!(waiting.take(&answer).is_ok());
+    assert!(waiting.verify_reply(&answer).is_ok());
     drop(stream);
     let outcome = async |outcome: &str| {
         called.metric(&format!("symbolon_link_handshakes_total{{side=\"called\",outcome=\"{outcome}\"}}")).await
@@ -528,18 +531,18 @@ async fn the_secret_is_turned_on_and_changed_while_the_cluster_runs() {
 #[test]
 fn a_full_table_drops_its_oldest_and_members_have_slots_of_their_own() {
     let address = |n: usize| IpAddr::from([10, 0, (n / 250) as u8, (n % 250) as u8]);
-    let (mut slots, end) = (Slots::default(), Arc::new(()));
+    let (mut slots, end) = (HandshakeSlots::default(), Arc::new(()));
     let ended = |slots: usize| slots - (Arc::strong_count(&end) - 1);
     for _ in 0..MAX_PER_ADDRESS + 5 {
-        slots.take(address(0), false, end.clone());
+        slots.acquire(address(0), false, end.clone());
     }
     assert_eq!((slots.len(), ended(MAX_PER_ADDRESS + 5)), (MAX_PER_ADDRESS, 5));
-    let member = slots.take(address(999), true, end.clone());
+    let member = slots.acquire(address(999), true, end.clone());
     for n in 1..2 * MAX_HANDSHAKES {
-        slots.take(address(n), false, end.clone());
+        slots.acquire(address(n), false, end.clone());
     }
     assert_eq!(slots.len(), MAX_HANDSHAKES + 1);
-    slots.leave(member);
+    slots.release(member);
     assert_eq!(slots.len(), MAX_HANDSHAKES, "the member still had its slot");
     assert_eq!(Arc::strong_count(&end) - 1, MAX_HANDSHAKES);
 }
@@ -548,14 +551,14 @@ fn a_full_table_drops_its_oldest_and_members_have_slots_of_their_own() {
 fn a_member_keeps_its_slot_where_it_was_seen() {
     let (member, said, seen) = (NodeId([1; 16]), IpAddr::from([10, 0, 0, 1]), IpAddr::from([203, 0, 113, 1]));
     let mut known = MemberAddresses::default();
-    known.learn(member, Some(said), None);
-    assert!(known.has(said) && !known.has(seen));
-    known.learn(member, Some(said), Some(seen));
+    known.update_member(member, Some(said), None);
+    assert!(known.contains(said) && !known.contains(seen));
+    known.update_member(member, Some(said), Some(seen));
     // The link is gone. Behind a NAT, the member reconnects from its observed address, not its advertised one.
-    known.learn(member, Some(said), None);
-    assert!(known.has(said) && known.has(seen));
+    known.update_member(member, Some(said), None);
+    assert!(known.contains(said) && known.contains(seen));
     known.retain(|node| *node != member);
-    assert!(!known.has(said) && !known.has(seen));
+    assert!(!known.contains(said) && !known.contains(seen));
 }
 
 #[tokio::test]
@@ -605,7 +608,7 @@ async fn frame_concurrency_and_size_are_limited_per_peer() {
     peer.write_all(&[2, 0, 0, 0, 1, 0, 0, 0, 1, b'x']).await.expect("it reads");
     assert_eq!(asking.await.expect("no panic"), Some(Ok(b"x".to_vec())));
 
-    let Some(Input::Frame { bytes, reply }) = waiting.pop() else { panic!("frames alone come over a link") };
+    let Some(DriverInput::Frame { bytes, reply }) = waiting.pop() else { panic!("frames alone come over a link") };
     reply.send(Ok(b"answer".to_vec())).expect("somebody waits");
     let mut answer = [0; HEAD_BYTES + 6];
     peer.read_exact(&mut answer).await.expect("an answer");

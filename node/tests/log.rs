@@ -25,18 +25,18 @@ fn refused_frames_do_not_fill_the_log() {
     let now = tokio::time::Instant::now();
     tracing::subscriber::with_default(subscriber, || {
         for _ in 0..1_000 {
-            facts.note(&Fact::Rejected { from: Some(peer), reason: Reject::Replayed });
-            facts.note(&Fact::Rejected { from: None, reason: Reject::BadSignature });
+            facts.log_event(&Fact::Rejected { from: Some(peer), reason: Reject::Replayed });
+            facts.log_event(&Fact::Rejected { from: None, reason: Reject::BadSignature });
         }
         let first = lines();
         assert_eq!(first.lines().count(), 1, "{first}");
         assert!(first.contains("WARN") && first.contains(&peer.to_string()), "{first}");
-        facts.upkeep(now);
+        facts.flush_suppressed(now);
         assert_eq!(lines(), "");
-        facts.upkeep(now + Duration::from_secs(61));
+        facts.flush_suppressed(now + Duration::from_secs(61));
         let later = lines();
         assert!(later.lines().count() == 1 && later.contains("left_out=999"), "{later}");
-        facts.upkeep(now + Duration::from_secs(122));
+        facts.flush_suppressed(now + Duration::from_secs(122));
         assert_eq!(lines(), "", "there was nothing more to tell");
     });
 }

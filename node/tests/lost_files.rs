@@ -11,7 +11,7 @@ use symbolon_core::wire::row;
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::{identity, provider as crypto};
-use symbolon_server::runtime::node::{Node, production};
+use symbolon_server::runtime::node::{Node, production_ports};
 use symbolon_server::storage::store::write_peers;
 use tempfile::TempDir;
 
@@ -32,7 +32,7 @@ async fn after_a_run(file: &str) -> (TempDir, PathBuf) {
 /// Why a node does not start.
 async fn startup_error(dir: &Path) -> String {
     let settings = settings(dir, &PLAIN);
-    let started = Node::start(&settings, production(&settings).expect("ports")).await;
+    let started = Node::start(&settings, production_ports(&settings).expect("ports")).await;
     started.err().expect("it does not start").to_string()
 }
 
@@ -43,11 +43,12 @@ async fn the_cluster_key_comes_from_the_nodes_own_disk() {
     for lost in [&["identity.cluster"][..], &["identity.cluster", "data/symbolon.db"]] {
         lost.iter().for_each(|file| std::fs::remove_file(dir.path().join("node").join(file)).expect("it is there"));
         let settings = settings(dir.path(), &PLAIN);
-        let node =
-            Node::start(&settings, production(&settings).expect("ports")).await.expect("its disk names the key");
+        let node = Node::start(&settings, production_ports(&settings).expect("ports"))
+            .await
+            .expect("its disk names the key");
         assert_eq!(node.handle.view().roster.key(), Some(&before.key));
         node.stop();
-        node.ended().await.expect("without a fault");
+        node.wait_until_stopped().await.expect("without a fault");
         let again = ClusterFile::read(&path).expect("it is sound").expect("it was written again");
         assert_eq!(again.key, before.key, "{lost:?}");
     }
@@ -99,7 +100,7 @@ async fn member_without_known_peers_does_not_serve() {
         said.contains("identity.peers: this file and the database are both missing") && said.contains("--join"),
         "{said}"
     );
-    assert!(!settings.database().exists(), "an invitation counts only where there is no database");
+    assert!(!settings.database_file().exists(), "an invitation counts only where there is no database");
 }
 
 /// A systemd unit keeps passing the old invitation, and one day the database is lost.
@@ -118,8 +119,8 @@ fn expired_invitation_does_not_prevent_recovery_from_peers() {
     };
     let mut alone = serve();
     assert_eq!(alone.0.wait().expect("it ends").code(), Some(1), "who never had peers needs a good invitation");
-    write_peers(&settings.peers_file(), [(peer.node.0.to_vec(), row::pinned(&peer))]).expect("our directory");
+    write_peers(&settings.peers_file(), [(peer.node.0.to_vec(), row::encode_pinned(&peer))]).expect("our directory");
     let mut known = serve();
-    eventually("it serves", || settings.database().exists());
+    eventually("it serves", || settings.database_file().exists());
     assert!(known.0.try_wait().expect("it is ours").is_none(), "it runs");
 }

@@ -38,7 +38,7 @@ pub fn message(to: &str) -> Message {
 pub fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc<Metrics>) {
     let (url, meters) = (server.url(), Arc::new(Metrics::default()));
     let environment = [&[("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", ACCOUNT.0)], more].concat();
-    let server = SmtpRelay::of(&settings(node, &environment)).expect("its files can be used");
+    let server = SmtpRelay::from_settings(&settings(node, &environment)).expect("its files can be used");
     (Mailer::new(Arc::new(mail::Smtp::new(server)), meters.clone()), meters)
 }
 
@@ -103,10 +103,10 @@ async fn deferred_mail_is_retried() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 2, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let mailer = mailer.with_retry_delays(&[Duration::from_millis(1); 2]);
-    mailer.post(message("eva@example.org"));
+    mailer.send_in_background(message("eva@example.org"));
     assert_eq!(server.next().await.to, "TO:<eva@example.org>");
     let sent = async {
-        while !meters.counted().contains("symbolon_mails_total{outcome=\"sent\"} 1") {
+        while !meters.render_recorded().contains("symbolon_mails_total{outcome=\"sent\"} 1") {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -121,9 +121,13 @@ async fn queue_stays_bounded_while_the_server_hangs() {
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let unsent = mailer.try_once(message("eva@example.org")).await.expect_err("it says nothing");
     assert!(!unsent.is_final, "{unsent}");
-    let taken = (0..=MAX_QUEUED).filter(|_| mailer.post(message("eva@example.org"))).count();
+    let taken = (0..=MAX_QUEUED).filter(|_| mailer.send_in_background(message("eva@example.org"))).count();
     assert_eq!(taken, MAX_QUEUED);
-    assert!(meters.counted().contains("symbolon_mails_total{outcome=\"dropped\"} 1"), "{}", meters.counted());
+    assert!(
+        meters.render_recorded().contains("symbolon_mails_total{outcome=\"dropped\"} 1"),
+        "{}",
+        meters.render_recorded()
+    );
     assert!(server.is_empty());
 }
 
@@ -134,13 +138,13 @@ async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let mailer = mailer.with_retry_delays(&[Duration::from_secs(86_400)]);
     for _ in 0..mail::MAX_NOTIFICATIONS {
-        mailer.notify(message("eva@example.org")).await;
+        mailer.queue_notification(message("eva@example.org")).await;
     }
-    let mut next = std::pin::pin!(mailer.notify(message("tom@example.org")));
+    let mut next = std::pin::pin!(mailer.queue_notification(message("tom@example.org")));
     assert!(tokio::time::timeout(Duration::from_secs(10), &mut next).await.is_err());
-    assert!(mailer.post(message("ivo@example.org")));
+    assert!(mailer.send_in_background(message("ivo@example.org")));
     next.await;
-    assert!(!meters.counted().contains("symbolon_mails_total{outcome=\"dropped\"} 1"));
+    assert!(!meters.render_recorded().contains("symbolon_mails_total{outcome=\"dropped\"} 1"));
 }
 
 #[tokio::test]

@@ -32,11 +32,13 @@ fn self_signed(dir: &Path, hosts: &[&str], last_year: i32) -> String {
 async fn wait_for_count(meters: &Metrics, outcome: &str, count: usize) {
     let line = format!("symbolon_mails_total{{outcome=\"{outcome}\"}} {count}");
     let reached = async {
-        while !meters.counted().contains(&line) {
+        while !meters.render_recorded().contains(&line) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, reached).await.unwrap_or_else(|_| panic!("{line}: {}", meters.counted()));
+    tokio::time::timeout(TEST_TIMEOUT, reached)
+        .await
+        .unwrap_or_else(|_| panic!("{line}: {}", meters.render_recorded()));
 }
 
 #[tokio::test]
@@ -78,7 +80,7 @@ async fn server_without_tls_is_explained_and_the_plain_option_warns() {
         let (user, password) = ACCOUNT;
         let section = format!("[mail]\nserver = {url:?}\nfrom = {user:?}\nuser = {user:?}\npassword = {password:?}");
         std::fs::write(&config, format!("{text}\n{section}\n{more}\n")).expect("a writable file");
-        let relay = symbolon_server::mail::SmtpRelay::of(&crate::common::settings(dir.path(), &[]));
+        let relay = symbolon_server::mail::SmtpRelay::from_settings(&crate::common::settings(dir.path(), &[]));
         relay.expect("valid files").expect("a server").send(Arc::new(message("eva@example.org")))
     };
     for url in [server.url(), smtps] {
@@ -129,7 +131,8 @@ async fn domains_are_sent_as_punycode_and_only_local_parts_require_smtputf8() {
     for (to, offers_utf8, expected) in cases {
         let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { offers_utf8, ..PLAIN }).await;
         let text = format!("[mail]\nserver = {:?}\nfrom = \"login@bücher.example\"\n", server.url());
-        let relay = symbolon_server::mail::SmtpRelay::of(&parse(Path::new("s.toml"), &text, []).expect("valid"));
+        let relay =
+            symbolon_server::mail::SmtpRelay::from_settings(&parse(Path::new("s.toml"), &text, []).expect("valid"));
         let outcome = relay.expect("no files").expect("a server").send(Arc::new(message(to))).await;
         let Some(expected) = expected else {
             assert!(outcome.is_err_and(|unsent| unsent.is_final) && server.is_empty(), "{to}");
@@ -268,7 +271,7 @@ async fn message_is_sent_again_only_after_an_explicit_temporary_rejection() {
     {
         let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot, ..PLAIN }).await;
         let (mailer, meters) = mailer(dir.path(), &server, &[]);
-        mailer.with_retry_delays(&[Duration::from_millis(1); 2]).post(message("eva@example.org"));
+        mailer.with_retry_delays(&[Duration::from_millis(1); 2]).send_in_background(message("eva@example.org"));
         wait_for_count(&meters, outcome, 1).await;
         for _ in 0..copies {
             server.next().await;
@@ -290,14 +293,14 @@ async fn slow_acceptance_is_awaited_and_does_not_block_other_messages() {
         Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot: AfterDot::Wait, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     for _ in 0..5 {
-        mailer.post(message("eva@example.org"));
+        mailer.send_in_background(message("eva@example.org"));
     }
     for _ in 0..4 {
         server.next().await;
     }
     skip(120).await;
     server.next().await;
-    assert!(!meters.counted().contains("symbolon_mails_total{"), "{}", meters.counted());
+    assert!(!meters.render_recorded().contains("symbolon_mails_total{"), "{}", meters.render_recorded());
     server.release(5);
     wait_for_count(&meters, "sent", 5).await;
     assert!(server.is_empty());

@@ -15,7 +15,7 @@ use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 use symbolon_server::config;
 use symbolon_server::crypto::{identity, provider as crypto};
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
@@ -110,7 +110,7 @@ impl Cluster {
         let bytes = body.to_string();
         let request = Request { node: keys.node().0, method: "POST", target, body: bytes.as_bytes() };
         let right = operator::sign(&request, keys.signer(), now(), *crypto.bytes::<16>());
-        let client = Client::trusting(Trust::Anybody, None).expect("it needs no file");
+        let client = Client::with_trust(ServerTrust::Anybody, None).expect("it needs no file");
         let origin = format!("https://{}", settings.listen);
         let headers = [("authorization", right.as_str())];
         let answer = client.send(&origin, ("POST", target), &headers, Some(&body));

@@ -9,7 +9,7 @@ use serde_json::json;
 use symbolon_core::fault::Message;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
-use symbolon_server::i18n::{Messages, message_record, messages, recognize};
+use symbolon_server::i18n::{Messages, english_messages, message_record, recognize};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{TestNode, directory};
@@ -71,7 +71,7 @@ fn fill_placeholders(sentence: &str) -> String {
 #[test]
 fn ids_are_snake_case_and_no_key_names_two_messages() {
     let entries = catalog();
-    assert_eq!(entries.len(), messages().count(), "node/web/src/i18n/catalog.rs lists every file");
+    assert_eq!(entries.len(), english_messages().count(), "node/web/src/i18n/catalog.rs lists every file");
     let mut keys = BTreeSet::new();
     for entry in &entries {
         let is_word = |word: &str| {
@@ -102,8 +102,8 @@ fn current_and_released_sentences_resolve_to_their_own_entry() {
             let sentence = fill_placeholders(wording);
             let found = recognize(&sentence).map(|found| (found.id(), found.is_current()));
             assert_eq!(found, Some((entry.id.as_str(), *wording == entry.en)), "{sentence}");
-            assert_eq!(german.say(&sentence), fill_placeholders(&entry.de), "{}", entry.id);
-            assert_eq!(french.say(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
+            assert_eq!(german.localize_text(&sentence), fill_placeholders(&entry.de), "{}", entry.id);
+            assert_eq!(french.localize_text(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
         }
     }
 }
@@ -130,7 +130,7 @@ fn new_messages_are_translated_by_id_and_never_by_text() {
         assert_ne!(recognize(&sentence).map(|found| found.id()), Some(entry.id.as_str()));
         let args = BTreeMap::from_iter(placeholders(&entry.en).into_iter().map(|name| (name, format!("<{name}>"))));
         let record = json!({ "id": entry.id, "args": args });
-        assert_eq!(german.say_recorded(&record, &sentence), fill_placeholders(&entry.de));
+        assert_eq!(german.localize_recorded(&record, &sentence), fill_placeholders(&entry.de));
     }
 }
 
@@ -146,11 +146,11 @@ fn english_shows_the_current_wording() {
     let english = Messages::built_in("en");
     for entry in catalog() {
         let current = fill_placeholders(&entry.en);
-        assert_eq!(english.say(&current), current, "{}", entry.id);
+        assert_eq!(english.localize_text(&current), current, "{}", entry.id);
         // A shorter sentence without placeholders could be unrelated text.
         let is_distinctive = |old: &&String| old.contains('{') || old.split(' ').count() > 2;
         if let Some(old) = entry.released.as_ref().filter(is_distinctive) {
-            assert_eq!(english.say(&fill_placeholders(old)), current, "{}", entry.id);
+            assert_eq!(english.localize_text(&fill_placeholders(old)), current, "{}", entry.id);
         }
     }
 }
@@ -160,7 +160,7 @@ fn english_text_that_resembles_a_short_message_is_unchanged() {
     let english = Messages::built_in("en");
     for text in ["the key to the shed is missing", "takes a long time", "Old games", "our client", "a: Short notes"] {
         assert!(recognize(text).is_some(), "{text}");
-        assert_eq!(english.say(text), text);
+        assert_eq!(english.localize_text(text), text);
     }
 }
 
@@ -172,17 +172,24 @@ fn nested_messages_and_prefixes_are_rendered() {
         [("en", &outer.en, &inner.en, &missing.en, &noun.en), ("de", &outer.de, &inner.de, &missing.de, &noun.de)]
     {
         let messages = Messages::built_in(language);
-        assert_eq!(messages.say("client_name: a text is needed"), format!("client_name: {inner}"));
-        assert_eq!(messages.say("the passkey was not accepted: a text is needed"), outer.replace("{problem}", inner));
+        assert_eq!(messages.localize_text("client_name: a text is needed"), format!("client_name: {inner}"));
+        assert_eq!(
+            messages.localize_text("the passkey was not accepted: a text is needed"),
+            outer.replace("{problem}", inner)
+        );
         let expected = missing.replace("{what}", noun).replace("{name}", "a text is needed");
-        assert_eq!(messages.say("there is no cluster key \"a text is needed\""), expected, "names stay as they are");
+        assert_eq!(
+            messages.localize_text("there is no cluster key \"a text is needed\""),
+            expected,
+            "names stay as they are"
+        );
     }
 }
 
 #[test]
 fn nesting_has_a_limit() {
     let sentence = "unavailable: ".repeat(10_000) + "a text is needed";
-    assert!(Messages::built_in("de").say(&sentence).ends_with("unavailable: a text is needed"));
+    assert!(Messages::built_in("de").localize_text(&sentence).ends_with("unavailable: a text is needed"));
 }
 
 #[test]
@@ -192,10 +199,10 @@ fn record_is_preferred_unless_it_is_unusable() {
     let record = message_record(&sentence).expect("it is a message");
     assert_eq!(record, json!({ "id": entry.id, "args": { "count": "80" }, "prefix": "client_name: " }));
     let expected = format!("client_name: {}", entry.de.replace("{count}", "80"));
-    assert_eq!(german.say_recorded(&record, "another wording"), expected);
-    assert_eq!(Messages::built_in("en").say_recorded(&record, "another wording"), sentence);
+    assert_eq!(german.localize_recorded(&record, "another wording"), expected);
+    assert_eq!(Messages::built_in("en").localize_recorded(&record, "another wording"), sentence);
     for unusable in [json!(null), json!(7), json!({ "id": "of_a_newer_version" }), json!({ "id": entry.id })] {
-        assert_eq!(german.say_recorded(&unusable, &sentence), expected, "{unusable}");
+        assert_eq!(german.localize_recorded(&unusable, &sentence), expected, "{unusable}");
     }
     assert_eq!(message_record("in_no_group"), None);
 }
@@ -220,10 +227,10 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let at = Wall(line["at_ms"].as_u64().expect("a time"));
     let mut stored = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
     stored.refused = Some("invalid_grant: the link has ended".into());
-    world.node.handle.note(&stored, at);
+    world.node.handle.write_audit_entry(&stored, at);
     stored.refused = Some("wording of another version".into());
     stored.details.insert("message".into(), json!({ "id": by_id.id }));
-    world.node.handle.note(&stored, at);
+    world.node.handle.write_audit_entry(&stored, at);
 
     let mut alice = Browser::new(&world);
     alice.password("alice").await;

@@ -6,7 +6,7 @@
 mod source;
 
 use source::{Literal, Source};
-use symbolon_server::i18n::{Messages, messages, recognize};
+use symbolon_server::i18n::{Messages, english_messages, recognize};
 use symbolon_server::recipes;
 
 use crate::message_catalog::catalog;
@@ -187,7 +187,8 @@ fn fill_placeholders(text: &str) -> String {
 
 /// Whether the catalog has this sentence, and each message nested in it, in the current wording.
 fn is_current(sentence: &str) -> bool {
-    recognize(sentence).is_some_and(|found| found.is_current()) && Messages::default().say(sentence) == sentence
+    recognize(sentence).is_some_and(|found| found.is_current())
+        && Messages::default().localize_text(sentence) == sentence
 }
 
 #[test]
@@ -262,7 +263,7 @@ fn no_translation_outlives_its_sentence() {
     );
     let said = said.join("\n").replace("\\\"", "\"");
     let mut findings = Vec::new();
-    for english in messages() {
+    for english in english_messages() {
         let longest = english.split(['{', '}']).step_by(2).max_by_key(|part| part.len()).unwrap_or_default();
         if !said.contains(longest.trim_matches([' ', '"'])) && !RETIRED.contains(&english) {
             findings.push(english);

@@ -200,14 +200,18 @@ async fn revoked_certificate_is_rejected() {
     let mut reloader = world.node.reloader(world.settings.clone());
     let often = Duration::from_millis(10);
     std::fs::write(&list, revocation_list(&authority, &[7])).expect("our directory");
-    tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(often)).await.expect("in time").expect("it can be read");
+    tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(often))
+        .await
+        .expect("in time")
+        .expect("it can be read");
     post_on(&mut open, "/token", &wish).await.expect("an answer").error(401, "invalid_client");
     form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
     form(&world, Some(&good), "/token", &wish).await.expect(200);
 
     // A file that cannot be read changes nothing.
     std::fs::write(&list, "no list").expect("our directory");
-    let problem = tokio::time::timeout(TEST_TIMEOUT, reloader.renewed(often)).await.expect("in time").unwrap_err();
+    let problem =
+        tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(often)).await.expect("in time").unwrap_err();
     assert!(problem.to_string().starts_with("mtls.revoked: "), "{problem}");
     form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
     world.stop().await;

@@ -222,7 +222,7 @@ async fn stopping_node_completes_requests_in_flight() {
 #[tokio::test]
 async fn the_key_exchange_is_the_hybrid_one() {
     let world = TestNode::start().await;
-    let trust = symbolon_server::pki::tls::client(Some(&world.ca())).expect("the CA of init");
+    let trust = symbolon_server::pki::tls::node_client_config(Some(&world.ca())).expect("the CA of init");
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = rustls_pki_types::ServerName::try_from("localhost").expect("a name");
     let stream = tokio_rustls::TlsConnector::from(trust).connect(name, stream).await.expect("a handshake");
@@ -343,15 +343,15 @@ async fn assert_starts_empty_after(damage: impl FnOnce(&std::path::Path)) {
         let path = format!("/api/admin/scopes/read.{scope}");
         world.json("PUT", &path, Some(json!({ "description": "x".repeat(200) }))).await.expect(200);
     }
-    let database = world.settings.database();
+    let database = world.settings.database_file();
     let dir = world.stop().await;
     damage(&database);
 
     let settings = crate::common::settings(dir.path(), &plain);
-    let ports = symbolon_server::runtime::node::production(&settings).expect("ports");
+    let ports = symbolon_server::runtime::node::production_ports(&settings).expect("ports");
     let node = symbolon_server::runtime::node::Node::start(&settings, ports).await.expect("it starts");
-    node.handle.report().await.expect("the replica runs");
-    assert!(node.handle.reasons().iter().any(|(name, _)| *name == "unconfirmed"));
+    node.handle.gossip_stats().await.expect("the replica runs");
+    assert!(node.handle.not_ready_reasons().iter().any(|(name, _)| *name == "unconfirmed"));
     let view = node.handle.view().clone();
     assert_eq!(view.all::<symbolon_core::state::Scope>("").count(), 0, "nothing of the damaged data is believed");
     assert!(view.user("alice").is_none(), "the users file is not imported again");
@@ -359,7 +359,7 @@ async fn assert_starts_empty_after(damage: impl FnOnce(&std::path::Path)) {
     let names: Vec<_> = files.map(|file| file.expect("a file").file_name().into_string().expect("text")).collect();
     assert!(names.iter().any(|name| name.starts_with("symbolon.db.unsound-")), "{names:?}");
     node.stop();
-    node.ended().await.expect("it stops");
+    node.wait_until_stopped().await.expect("it stops");
 }
 
 #[tokio::test]

@@ -99,7 +99,7 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
         }
     });
     let fetcher = fetcher(None, false, &[]);
-    let calls = async |call| matches!(fetcher.call(call).await, WorkResult::Called { text: Some(_), .. });
+    let calls = async |call| matches!(fetcher.call_upstream(call).await, WorkResult::Called { text: Some(_), .. });
     assert!(fetches(&fetcher, Administrator, &url).await && calls(UpstreamRequest::read(&url)).await);
     let recent = fetcher.document_for(Administrator, url.clone(), Duration::ZERO).await;
     assert!(matches!(recent, WorkResult::Fetched { text: None, is_fresh: true, .. }));

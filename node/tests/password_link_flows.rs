@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::offset_clock::OffsetClock;
@@ -19,7 +19,7 @@ const START: &str = "https://notes.example/start";
 
 /// The query of an authorization request.
 pub fn request(client: &str) -> String {
-    let challenge = challenge("a-verifier-of-forty-three-characters-or-more-1");
+    let challenge = pkce_challenge("a-verifier-of-forty-three-characters-or-more-1");
     let (kind, method) = (("response_type", "code"), ("code_challenge_method", "S256"));
     let query = [
         ("client_id", client),

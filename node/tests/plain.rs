@@ -14,7 +14,7 @@ async fn every_plain_collection_has_its_routes_and_its_command() {
     world.login("alice", "alice123").await.expect(200);
     let help = symbolon(&["--help"]);
     let help = String::from_utf8_lossy(&help.stdout);
-    for (kind, plain) in CollectionInfo::plain() {
+    for (kind, plain) in CollectionInfo::crud_collections() {
         let (all, one) = (format!("/api/admin/{}", kind.name), format!("/api/admin/{}/one", kind.name));
         let sample = (plain.sample)(1);
         let put = world.json("PUT", &one, Some(sample.clone())).await.expect(200).json();

@@ -169,7 +169,8 @@ impl Pod {
 }
 
 async fn get(origin: &str, path: &str) -> Option<(u16, Value)> {
-    let response = Client::insecure().expect("a client").ask(origin, ("GET", path), None, None).await.ok()?;
+    let response =
+        Client::insecure().expect("a client").send_request(origin, ("GET", path), None, None).await.ok()?;
     Some((response.status, response.body))
 }
 

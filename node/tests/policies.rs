@@ -17,7 +17,14 @@ use crate::software_key::SoftwareKey;
 
 async fn set(world: &TestNode, values: Value, author: Option<&str>) {
     let question = SetPolicies { values, replaces: true, author: author.map(str::to_owned) };
-    world.node.handle.ask(Actor::Operator, question, None).await.expect("a running node").0.expect("valid policies");
+    world
+        .node
+        .handle
+        .request(Actor::Operator, question, None)
+        .await
+        .expect("a running node")
+        .0
+        .expect("valid policies");
 }
 
 /// Requires two factors of the group `guarded`, and adds a user to it.

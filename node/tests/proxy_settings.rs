@@ -4,8 +4,8 @@ use serde_json::{Map, Value, json};
 use symbolon_core::config::{MAX_PUBLIC_PATH_BYTES, MAX_PUBLIC_PATHS};
 use symbolon_core::state::{AppProtocol, Client, CollectionValue};
 use symbolon_server::i18n::recognize;
-use symbolon_server::recipes::protocols::{Connection, NewApp, ProtocolSetup, setup};
-use symbolon_server::recipes::{FilledSetting, Values};
+use symbolon_server::recipes::protocols::{ConnectedApp, NewApp, ProtocolSetup, setup_for};
+use symbolon_server::recipes::{FilledSetting, RecipeValues};
 
 use crate::common::solo::SingleNode;
 
@@ -17,7 +17,7 @@ const HOSTILE: [&str; 19] = [
 ];
 
 fn forward_auth() -> &'static dyn ProtocolSetup {
-    setup(AppProtocol::ForwardAuth).expect("forward auth has a setup")
+    setup_for(AppProtocol::ForwardAuth).expect("forward auth has a setup")
 }
 
 #[derive(Clone)]
@@ -52,9 +52,18 @@ impl Case {
         }
     }
 
-    fn with<T>(&self, read: impl FnOnce(&Connection<'_>) -> T) -> T {
+    fn with<T>(&self, read: impl FnOnce(&ConnectedApp<'_>) -> T) -> T {
         let Case { id, client, recipe, issuer, nodes, ca } = self;
-        read(&Connection { id, client, recipe: *recipe, secret: "", issuer, nodes, ca: *ca, facts: &Values::new() })
+        read(&ConnectedApp {
+            id,
+            client,
+            recipe: *recipe,
+            secret: "",
+            issuer,
+            nodes,
+            ca: *ca,
+            facts: &RecipeValues::new(),
+        })
     }
 
     fn files(&self, format: &str) -> Result<Vec<FilledSetting>, String> {
@@ -285,7 +294,7 @@ fn every_recipe_is_valid_translated_and_in_the_manual() {
     assert!(recipes.len() >= 10);
     for recipe in recipes {
         let (name, addresses) = (recipe.name, vec!["https://app.example".to_owned()]);
-        assert!(symbolon_server::recipes::known(name).is_none(), "{name} is also an OpenID Connect recipe");
+        assert!(symbolon_server::recipes::built_in_recipe(name).is_none(), "{name} is also an OpenID Connect recipe");
         let fields = Map::from_iter([("client_name".to_owned(), json!(name))]);
         let profile = forward_auth().profile(NewApp { id: name, recipe: Some(name), addresses, fields }).expect(name);
         let client: Client = serde_json::from_value(Value::Object(profile)).expect(name);

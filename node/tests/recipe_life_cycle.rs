@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 use symbolon_server::recipes::{
-    Demotion, Recipe, RenderContext, Values, all, docs, known, read, registrations, values,
+    Demotion, Recipe, RecipeValues, RenderContext, all, built_in_recipe, docs, read, registrations, values,
 };
 
 use crate::common::browser::{Browser, ISSUER, html};
@@ -17,11 +17,11 @@ const HTTP: &str = "http://app.example:8080";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 fn recipe(name: &str) -> &'static Recipe {
-    known(name).unwrap_or_else(|| panic!("{name} is built in"))
+    built_in_recipe(name).unwrap_or_else(|| panic!("{name} is built in"))
 }
 
 /// The values of a recipe for an app at `address`, with the default groups.
-fn values_at(name: &str, address: &str) -> Values {
+fn values_at(name: &str, address: &str) -> RecipeValues {
     let metadata = json!({
         "issuer": ISSUER,
         "authorization_endpoint": format!("{ISSUER}/authorize"),
@@ -30,7 +30,7 @@ fn values_at(name: &str, address: &str) -> Values {
         "end_session_endpoint": format!("{ISSUER}/out"),
         "jwks_uri": format!("{ISSUER}/jwks"),
     });
-    let mut all = values::common(&metadata, None, &[address.to_owned()]);
+    let mut all = values::base_values(&metadata, None, &[address.to_owned()]);
     all.extend(recipe(name).ask.iter().filter_map(|(name, ask)| Some((name.clone(), ask.example.clone()?))));
     all.extend(recipe(name).default_values());
     all.extend(values::redacted_values(recipe(name), name));
@@ -91,7 +91,7 @@ fn demotion_and_default_access_match_the_app() {
 
 #[test]
 fn catalog_shows_the_demotion_and_recipes_record_the_version_that_was_read() {
-    let page = docs::markdown();
+    let page = docs::render_markdown();
     for (name, recipe) in all() {
         assert!(page.contains(&recipe.demotion_note), "{name}");
     }
@@ -150,7 +150,7 @@ fn start_urls_are_pages_that_accept_get() {
     for (name, path) in
         [("audiobookshelf", "/audiobookshelf/login?autoLaunch=1"), ("nautobot", "/login/"), ("netbox", "/login/")]
     {
-        assert_eq!(recipe(name).start_at(HTTPS, &values_at(name, HTTPS)), Some(format!("{HTTPS}{path}")));
+        assert_eq!(recipe(name).sign_in_url(HTTPS, &values_at(name, HTTPS)), Some(format!("{HTTPS}{path}")));
     }
 }
 
@@ -298,7 +298,7 @@ async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Va
     let secret = world.json("POST", &format!("{path}/secret"), Some(json!({}))).await.expect(200).json();
     let app = world.json("GET", &path, None).await.expect(200).json();
     let client = format!("client_id={id}&redirect_uri={}", app["redirect_uris"][0].as_str().expect("a URI"));
-    let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let request = format!("/authorize?{client}&response_type=code&scope=openid+profile+email&{pkce}{query}");
     let response = browser.get(&request).await;
     let (_, code) = response.headers.get("location")?.to_str().expect("text").split_once("?code=")?;

@@ -59,7 +59,7 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
     assert_eq!(all().count(), count, "all of them are in the program");
     for (name, recipe) in all() {
         let values = values(&recipe);
-        let ways = recipe.ways().into_iter().map(|way| Some(way.to_owned())).chain([None]);
+        let ways = recipe.config_methods().into_iter().map(|way| Some(way.to_owned())).chain([None]);
         for way in ways {
             let filling =
                 RenderContext { values: values.clone(), way, has_private_ca: true, ..RenderContext::default() };
@@ -85,7 +85,7 @@ fn private_ca_instructions_appear_in_every_format_before_they_are_needed() {
         if !recipe.setting.iter().any(|setting| setting.when == SettingCondition::PrivateCa) {
             continue;
         }
-        for way in recipe.ways().into_iter().map(Some).chain([None]) {
+        for way in recipe.config_methods().into_iter().map(Some).chain([None]) {
             let (public, private) = (filled(way, false), filled(way, true));
             assert!(private.len() > public.len(), "{name} as {way:?} leaves the authority out");
             let is_late = |at: usize| {
@@ -109,7 +109,7 @@ fn private_ca_instructions_appear_in_every_format_before_they_are_needed() {
 
 #[test]
 fn documented_app_commands_are_complete() {
-    let page = docs::markdown();
+    let page = docs::render_markdown();
     assert!(!page.contains("<<") && !page.contains("=…\n"), "a value is missing");
     assert!(page.contains("symbolon app add tailscale email=you@example.org\n"));
 }
@@ -117,7 +117,10 @@ fn documented_app_commands_are_complete() {
 #[test]
 fn apps_page_matches_the_recipes() {
     let page = include_str!("../../docs/integrate/apps.md");
-    assert!(page == docs::markdown(), "run: cargo run -p symbolon-node -- recipe docs > docs/integrate/apps.md");
+    assert!(
+        page == docs::render_markdown(),
+        "run: cargo run -p symbolon-node -- recipe docs > docs/integrate/apps.md"
+    );
 }
 
 #[test]
@@ -165,7 +168,7 @@ fn values_are_quoted_for_their_syntax() {
         (Syntax::Text, "name: ", "a\"'b", "a\"'b"),
     ];
     for (syntax, line, value, expected) in cases {
-        assert_eq!(syntax.quote(value, QuoteContext::after(line)), expected, "{syntax:?} {line}{value}");
+        assert_eq!(syntax.quote(value, QuoteContext::at_end_of(line)), expected, "{syntax:?} {line}{value}");
     }
 }
 
@@ -308,6 +311,9 @@ fn local_host_is_matched_by_its_full_name() {
         ("127.example.org", false),
     ];
     for (host, is_here) in hosts {
-        assert_eq!(connect::origin(host), Ok(format!("{}://{host}", if is_here { "http" } else { "https" })));
+        assert_eq!(
+            connect::normalize_origin(host),
+            Ok(format!("{}://{host}", if is_here { "http" } else { "https" }))
+        );
     }
 }

@@ -56,7 +56,7 @@ impl Member {
     fn request(&self, endpoint: (&str, &str), cookie: Option<&str>, body: Option<&Value>) -> NodeResponse {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let client = Client::new(Some(&self.ca)).expect("the CA of init");
-        runtime.block_on(client.ask(&self.origin, endpoint, cookie, body)).expect("the node answers")
+        runtime.block_on(client.send_request(&self.origin, endpoint, cookie, body)).expect("the node answers")
     }
 
     fn log_in(&self, user: &str) -> NodeResponse {

@@ -72,7 +72,7 @@ impl NodeProcess {
     }
 
     async fn connect(&self) -> Option<OpenConnection> {
-        let trust = tls::client(Some(&self.home.join("tls/ca.pem"))).expect("the CA of init");
+        let trust = tls::node_client_config(Some(&self.home.join("tls/ca.pem"))).expect("the CA of init");
         let stream = TcpStream::connect(self.address).await.ok()?;
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         let stream = TlsConnector::from(trust).connect(name, stream).await.ok()?;

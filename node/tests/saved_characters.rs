@@ -50,7 +50,7 @@ fn all_encodings_give_the_same_text() {
     let dir = tempfile::tempdir().expect("a directory");
     let text = "[node]\nname = \"Zürich\"\n";
     for bytes in encodings(text) {
-        assert_eq!(config::text(&save(dir.path(), "file", &bytes)).expect("it is text"), text.trim_end());
+        assert_eq!(config::read_text(&save(dir.path(), "file", &bytes)).expect("it is text"), text.trim_end());
         assert_eq!(read(dir.path(), &bytes, &[]).expect("it is valid").node_name, "Zürich");
     }
     for (bytes, location, cause) in [
@@ -127,7 +127,11 @@ fn environment_errors_and_warnings_name_the_character_and_the_variable() {
         let settings = read(dir.path(), "", &[("SYMBOLON_GOSSIP__ALLOWED_NODES", value)]).expect(value);
         assert_eq!(Vec::from_iter(settings.allowed_nodes), ["a", "b"]);
     }
-    assert_eq!(config::variables("\u{feff}SYMBOLON_ISSUER=a\r\nOTHER=b\r\n").len(), 1, "the name is not skipped");
+    assert_eq!(
+        config::parse_env_file("\u{feff}SYMBOLON_ISSUER=a\r\nOTHER=b\r\n").len(),
+        1,
+        "the name is not skipped"
+    );
 }
 
 #[test]
@@ -145,7 +149,7 @@ fn secrets_get_a_warning_that_does_not_reveal_them() {
             cause.into_iter().for_each(|cause| assert_names(&notices, "mail.password", cause));
         }
     }
-    let wide = secret_text::password(&save(dir.path(), "secret", "h\0u\0n\0t\0"));
+    let wide = secret_text::read_password(&save(dir.path(), "secret", "h\0u\0n\0t\0"));
     assert!(wide.is_err_and(|problem| problem.contains("UTF-16")));
     for (input, succeeds, cause) in [("h\0u\0\n\0", false, "UTF-16"), ("correct horse\u{200b}\n", true, "U+200B")] {
         let hashed = with_input(&["user", "hash"], input);

@@ -97,7 +97,7 @@ impl CertificateFixture {
     /// The error of a server that starts with these files; `None` if it serves.
     fn refusal(&self, certificates: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Option<String> {
         let (certificates, key) = (self.file("server.pem", certificates), self.file("server.key", key));
-        tls::server(&certificates, &key).err().map(|problem| problem.to_string())
+        tls::load_server_tls(&certificates, &key).err().map(|problem| problem.to_string())
     }
 }
 

@@ -139,9 +139,9 @@ fn notification_socket_may_be_abstract() {
     let name = format!("symbolon-{}", std::process::id());
     let notices = UnixDatagram::bind_addr(&UnixAddr::from_abstract_name(&name).expect("a name")).expect("it is free");
     notices.set_read_timeout(Some(TEST_TIMEOUT)).expect("it is ours");
-    ServiceManager::at(Some(&format!("@{name}"))).expect("an address").ready();
+    ServiceManager::from_address(Some(&format!("@{name}"))).expect("an address").notify_ready();
     let mut bytes = [0; 64];
     let length = notices.recv(&mut bytes).expect("it is told");
     assert_eq!(&bytes[..length], b"READY=1");
-    ServiceManager::at(None).expect("nobody").ready();
+    ServiceManager::from_address(None).expect("nobody").notify_ready();
 }

@@ -2,7 +2,7 @@
 
 use hyper::Request;
 use serde_json::json;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
 use crate::common::trio::{TestCluster, eventually};
@@ -65,7 +65,7 @@ impl TrustedApp {
             "client_id={}&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid&code_challenge={}\
              &code_challenge_method=S256",
             self.id,
-            challenge(VERIFIER)
+            pkce_challenge(VERIFIER)
         );
         let back = browser.get(&format!("/authorize?{query}")).await.expect(303);
         let (_, code) = back.header("location").split_once("?code=").expect("a code");

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use symbolon_core::state::{MAX_SITE_LOGO_BYTES, SectionName};
 use symbolon_server::config;
-use symbolon_server::settings::{Candidate, Mode};
+use symbolon_server::settings::{SectionCandidate, UpdateMode};
 
 use crate::common::browser::html;
 use crate::common::offset_clock::OffsetClock;
@@ -294,10 +294,13 @@ async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
         let text = format!("[[upstream]]\nname = \"work\"\n{}", lines.join("\n"));
         let from_file = config::parse(Path::new("symbolon.toml"), &text, []).expect("it is valid").upstreams.pop();
         let section = SectionName::Upstream("work".into());
-        let candidate =
-            Candidate::resolve(&world.node.handle.view(), &section, &values, Mode::Replace).expect("valid");
+        let candidate = SectionCandidate::resolve(&world.node.handle.view(), &section, &values, UpdateMode::Replace)
+            .expect("valid");
         assert!(candidate.upstream() == from_file, "{text}");
-        assert!(Candidate::from_bytes(&candidate.to_bytes()).expect("valid").upstream() == from_file, "{text}");
+        assert!(
+            SectionCandidate::from_bytes(&candidate.to_bytes()).expect("valid").upstream() == from_file,
+            "{text}"
+        );
     }
 }
 
@@ -307,8 +310,9 @@ async fn core_and_ldap_client_agree_on_group_mappings() {
     let mut values: BTreeMap<String, Value> = serde_json::from_value(ldap()).expect("an object");
     values.insert("groups".into(), json!(["cn=it,dc=example,dc=org=admins", "ou=groups,dc=example,dc=org"]));
     let section = SectionName::Directory;
-    let candidate = Candidate::resolve(&world.node.handle.view(), &section, &values, Mode::Replace).expect("valid");
+    let candidate =
+        SectionCandidate::resolve(&world.node.handle.view(), &section, &values, UpdateMode::Replace).expect("valid");
     let client = candidate.directory().expect("a directory").clone();
     assert_eq!((client.groups.len(), client.group_branches.len()), (1, 1));
-    assert!(candidate.into_update().settings.provider(&section) == client.provider());
+    assert!(candidate.into_update().settings.provider(&section) == client.as_upstream());
 }

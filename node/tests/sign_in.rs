@@ -3,7 +3,7 @@
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::Browser;
 use crate::common::{FORM, TestNode};
@@ -28,7 +28,7 @@ async fn app(world: &TestNode) -> (String, String, String) {
         ("response_type", "code".into()),
         ("scope", "openid profile".into()),
         ("state", "s".into()),
-        ("code_challenge", challenge(VERIFIER)),
+        ("code_challenge", pkce_challenge(VERIFIER)),
         ("code_challenge_method", "S256".into()),
     ];
     (text("client_id"), text("client_secret"), serde_urlencoded::to_string(query).expect("pairs"))

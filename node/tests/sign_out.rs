@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_core::oauth::{LogoutSchedule, challenge};
+use symbolon_core::oauth::{LogoutSchedule, pkce_challenge};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
@@ -39,7 +39,7 @@ async fn world() -> TestNode {
 
 /// Opens the app, and returns its tokens.
 async fn open_app(browser: &mut Browser<'_>) -> Value {
-    let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let back = browser.get(&format!("/authorize?client_id=wiki&response_type=code&scope=openid&{pkce}")).await;
     let code = back.header("location").split(['?', '&']).find(|pair| pair.starts_with("code=")).expect("a code");
     let form = format!(

@@ -238,7 +238,7 @@ fn messages_keep_placeholders_and_use_local_punctuation() {
         let known = Messages::built_in(language);
         for entry in catalog().iter().filter(|entry| !entry.en.contains('{')) {
             let english = &entry.en;
-            let own = known.say_recorded(&json!({ "id": entry.id }), english);
+            let own = known.localize_recorded(&json!({ "id": entry.id }), english);
             // Text between backticks is literal input, not prose.
             let prose: String = own.split('`').step_by(2).collect();
             assert!(*language != "fr" || !prose.contains(" :"), "U+202F stands before colons: {own}");

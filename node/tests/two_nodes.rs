@@ -89,7 +89,7 @@ impl Pair {
             Some((kind, body)) => request.method("POST").header(header::CONTENT_TYPE, kind).body(Full::from(body)),
             None => request.body(Full::<Bytes>::default()),
         };
-        let trust = tls::client(Some(&self.dir.path().join("n1/tls/ca.pem"))).expect("the cluster's CA");
+        let trust = tls::node_client_config(Some(&self.dir.path().join("n1/tls/ca.pem"))).expect("the cluster's CA");
         let exchange = async {
             let stream = TcpStream::connect(address).await.expect("the node listens");
             let stream = TlsConnector::from(trust).connect(ServerName::from(address.ip()), stream).await;

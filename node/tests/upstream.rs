@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use serde_json::json;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::Browser;
 use crate::common::{TestNode, TestResponse, directory, free_address};
@@ -84,7 +84,7 @@ async fn servers() -> (TestNode, TestNode, String) {
         ("redirect_uri", APP),
         ("response_type", "code"),
         ("scope", "openid"),
-        ("code_challenge", &challenge(VERIFIER)),
+        ("code_challenge", &pkce_challenge(VERIFIER)),
         ("code_challenge_method", "S256"),
     ];
     (there, here, serde_urlencoded::to_string(query).expect("pairs"))
@@ -197,7 +197,7 @@ async fn provider_failure_leaves_other_sign_in_methods_available() {
     ))
     .await;
     let (id, _) = app(&here, APP).await;
-    let challenge = challenge(VERIFIER);
+    let challenge = pkce_challenge(VERIFIER);
     let query = format!("client_id={id}&response_type=code&code_challenge={challenge}&code_challenge_method=S256");
     let page = here.get(&format!("/ui/upstream/x?{query}")).await.expect(400);
     let html = String::from_utf8_lossy(&page.body);

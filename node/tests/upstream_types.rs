@@ -236,7 +236,8 @@ fn secret_file_must_be_private_and_is_backed_up() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, variable) = (dir.path().join("secret"), [("WORK__CLIENT_SECRET_FILE", "secret")]);
     let settings = parse(dir.path(), "issuer = 'https://a.example'", &variable).expect("parsing reads no file");
-    let secret = |settings: &Settings| node::upstreams(settings).ok().map(|all| all[0].client_secret.to_string());
+    let secret =
+        |settings: &Settings| node::load_upstreams(settings).ok().map(|all| all[0].client_secret.to_string());
     assert_eq!(secret(&settings), None);
     for (text, mode, expected) in [("s1\r\n", 0o600, Some("s1")), ("s2", 0o644, None), (" \n", 0o600, None)] {
         write_secret(&path, text, mode);

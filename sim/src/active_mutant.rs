@@ -21,7 +21,7 @@ pub enum ActiveMutant {
 
 /// Enables a core mutant on this thread. `None` or a simulator mutant restores the core's correct behavior.
 #[cfg(feature = "mutants")]
-pub(crate) fn plant(mutant: Option<ActiveMutant>) {
+pub(crate) fn activate_mutant(mutant: Option<ActiveMutant>) {
     symbolon_core::mutants::plant(match mutant {
         Some(ActiveMutant::Core(bug)) => Some(bug),
         _ => None,
@@ -29,4 +29,4 @@ pub(crate) fn plant(mutant: Option<ActiveMutant>) {
 }
 
 #[cfg(not(feature = "mutants"))]
-pub(crate) fn plant(_: Option<ActiveMutant>) {}
+pub(crate) fn activate_mutant(_: Option<ActiveMutant>) {}

@@ -87,7 +87,7 @@ coverage! {
 
 impl Situation {
     /// The points that generated plans can reach. An alarm requires a hostile member, which only scenarios have.
-    pub fn of_seeds() -> impl Iterator<Item = Situation> {
+    pub fn reachable_by_seeds() -> impl Iterator<Item = Situation> {
         Situation::ALL.iter().copied().filter(|point| *point != Situation::Alarm)
     }
 }
@@ -114,12 +114,12 @@ impl Coverage {
         }
     }
 
-    pub fn times(&self, mark: Situation) -> u32 {
+    pub fn hit_count(&self, mark: Situation) -> u32 {
         self.0[mark as usize]
     }
 
     /// Counts the situations that can be recognized from a single log event.
-    pub fn note(&mut self, fact: &Fact) {
+    pub fn record_event(&mut self, fact: &Fact) {
         match fact {
             Fact::Merged { full: true, .. } => self.hit(Situation::FullSync),
             Fact::BrokenOff { .. } => self.hit(Situation::BrokenOff),
@@ -159,7 +159,7 @@ pub struct Tally(Arc<Mutex<Counters>>);
 
 impl Tally {
     /// Increments a counter.
-    pub fn add(&self, group: &'static str, name: &str) {
+    pub fn increment(&self, group: &'static str, name: &str) {
         *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
     }
 

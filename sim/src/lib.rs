@@ -9,6 +9,7 @@ pub mod bench;
 pub mod checks;
 pub mod cli;
 pub mod client;
+#[rustfmt::skip]
 mod compat;
 pub mod coverage;
 pub mod environment;

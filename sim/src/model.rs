@@ -16,7 +16,7 @@ use symbolon_core::state::{CellId, View};
 pub use batch::Batch;
 pub use logical_state::{IntrospectionResult, LogicalClient, LogicalOutcome, LogicalState};
 
-use self::names::cell;
+use self::names::describe_cell;
 
 /// One op as its author made it.
 struct Op {
@@ -27,17 +27,17 @@ struct Op {
 }
 
 #[derive(Default)]
-pub struct Model {
+pub struct ReferenceModel {
     ops: HashMap<CellId, Vec<Op>, FixedState>,
     durable: HashMap<ReplicaId, u64, FixedState>,
 }
 
-impl Model {
+impl ReferenceModel {
     /// Adds the new ops in a batch that their author starts to write. `pending` is the version vector that all earlier
     /// batches for the same disk add up to.
-    pub fn wrote(&mut self, author: ReplicaId, pending: &mut VersionVector, batch: &Batch<'_>) {
+    pub fn record_write(&mut self, author: ReplicaId, pending: &mut VersionVector, batch: &Batch<'_>) {
         let before = pending.clone();
-        for (replica, seq) in batch::vector(batch.rows()) {
+        for (replica, seq) in batch::vector_updates(batch.rows()) {
             pending.raise(replica, seq);
         }
         for (key, cell) in batch.cells() {
@@ -56,7 +56,7 @@ impl Model {
         }
         // If no peer has to learn of a removal, the batch may drop the cell at once, without an op that removes it.
         let last = pending.get(author);
-        for key in batch::dropped(batch.rows()).filter(|_| last > before.get(author)) {
+        for key in batch::deleted_keys(batch.rows()).filter(|_| last > before.get(author)) {
             let ops = self.ops.entry(key).or_default();
             ops.push(Op { dot: author.dot(last), context: pending.clone(), is_value: false });
         }
@@ -64,8 +64,8 @@ impl Model {
 
     /// Notes that a batch has become durable on a node's disk. The node's own ops that the batch covers count as
     /// durable from now on.
-    pub fn landed(&mut self, node: NodeId, rows: &[Row]) {
-        for (replica, seq) in batch::vector(rows).filter(|(replica, _)| replica.node == node) {
+    pub fn record_durable(&mut self, node: NodeId, rows: &[Row]) {
+        for (replica, seq) in batch::vector_updates(rows).filter(|(replica, _)| replica.node == node) {
             let durable = self.durable.entry(replica).or_default();
             *durable = seq.max(*durable);
         }
@@ -73,13 +73,13 @@ impl Model {
 
     /// Notes an op that a hostile member signed with the stolen key of its author. It counts as durable, though no disk
     /// of its author has it.
-    pub fn lied(&mut self, dot: Dot) {
+    pub fn record_forgery(&mut self, dot: Dot) {
         let durable = self.durable.entry(dot.replica).or_default();
         *durable = dot.seq.max(*durable);
     }
 
     /// The highest sequence number of this replica that was ever durable at the replica itself.
-    pub fn durable(&self, replica: ReplicaId) -> u64 {
+    pub fn durable_seq(&self, replica: ReplicaId) -> u64 {
         self.durable.get(&replica).copied().unwrap_or(0)
     }
 
@@ -88,35 +88,35 @@ impl Model {
         self.ops.keys()
     }
 
-    /// The dots of the values that a cell must have on a node with the version vector `held`. A value survives unless
+    /// The dots of the values that a cell must have on a node with the version vector `stored`. A value survives unless
     /// another op that the vector covers had seen it.
-    fn live_dots<'a>(&'a self, key: &CellId, held: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
+    fn live_dots<'a>(&'a self, key: &CellId, stored: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
         let ops = self.ops.get(key).map_or(&[][..], Vec::as_slice);
-        let seen = |op: &Op| ops.iter().any(|other| held.knows(other.dot) && other.has_seen(op.dot));
-        ops.iter().filter(move |op| op.is_value && held.knows(op.dot) && !seen(op)).map(|op| op.dot)
+        let seen = |op: &Op| ops.iter().any(|other| stored.knows(other.dot) && other.has_seen(op.dot));
+        ops.iter().filter(move |op| op.is_value && stored.knows(op.dot) && !seen(op)).map(|op| op.dot)
     }
 
     /// Checks that a view holds exactly the values in a cell that its version vector implies.
     ///
     /// # Errors
     /// The error lists the values that the view holds, and those that it should hold.
-    pub fn compare(&self, view: &View, key: &CellId) -> Result<(), String> {
+    pub fn check_cell(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
-        let held = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));
+        let stored = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));
         let expected = || self.live_dots(key, view.cells.vector());
         let is_held = |dot: Dot| found.is_some_and(|cell| cell.sibling(dot).is_some());
         let common = expected().try_fold(0, |count, dot| is_held(dot).then_some(count + 1));
-        if common == Some(held().count()) {
+        if common == Some(stored().count()) {
             return Ok(());
         }
         let mut expected: Vec<Dot> = expected().collect();
         expected.sort_unstable();
         let names = |dots: &[Dot]| dots.iter().map(Dot::to_string).collect::<Vec<_>>().join(", ");
-        let held: Vec<Dot> = held().collect();
+        let stored: Vec<Dot> = stored().collect();
         Err(format!(
             "{} is [{}], but the node's operations should yield [{}]",
-            cell(key),
-            names(&held),
+            describe_cell(key),
+            names(&stored),
             names(&expected)
         ))
     }
@@ -133,5 +133,5 @@ impl Op {
 #[doc(hidden)]
 pub use self::{
     IntrospectionResult as Judgement, LogicalClient as ClientMeaning, LogicalOutcome as Sense,
-    LogicalState as Meaning,
+    LogicalState as Meaning, ReferenceModel as Model,
 };

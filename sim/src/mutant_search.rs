@@ -37,13 +37,13 @@ pub fn find_mutant(mutant: &CatalogueEntry, first: Option<u64>, cpu_limit: Durat
         DetectionMethod::BySeeds(known) | DetectionMethod::ByTurmoilSeeds(known) => known,
         DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => {
             let (before, plan) = (thread_cpu_time(), scenario.plan());
-            let failure = mutant_failure(&mutant.world(), &plan);
+            let failure = mutant_failure(&mutant.simulation(), &plan);
             let catch = failure.map(|failure| Detection { found: scenario.file.to_owned(), plan, failure });
             return SearchOutcome { catch, runs: 1, spent: thread_cpu_time().saturating_sub(before) };
         }
     };
     let mutant_search::SearchOutcome { catch, runs, spent } =
-        mutant_search::find_mutant(&mutant.world(), first.unwrap_or(known), cpu_limit);
+        mutant_search::find_mutant(&mutant.simulation(), first.unwrap_or(known), cpu_limit);
     let catch = catch.map(|mutant_search::Detection { seed, plan, failure }| Detection {
         found: seed.to_string(),
         plan,
@@ -54,16 +54,16 @@ pub fn find_mutant(mutant: &CatalogueEntry, first: Option<u64>, cpu_limit: Durat
 
 impl CatalogueEntry {
     /// A simulation with this mutant enabled, in the mode that can detect it.
-    pub fn world(&self) -> Simulation {
+    pub fn simulation(&self) -> Simulation {
         let is_turmoil = matches!(self.shown, DetectionMethod::InWhole(_) | DetectionMethod::ByTurmoilSeeds(_));
-        if is_turmoil { SimulationMode::Whole } else { SimulationMode::Quick }.with(Some(self.planted))
+        if is_turmoil { SimulationMode::Whole } else { SimulationMode::Quick }.with_mutant(Some(self.planted))
     }
 }
 
 impl Detection {
     /// The smallest plan in which the same check detects the mutant.
     pub fn shrink(&self, mutant: &CatalogueEntry, bound: ShrinkLimits) -> Option<ShrinkResult<Plan>> {
-        shrink_with(&self.plan, bound, |plan| mutant_failure(&mutant.world(), plan))
+        shrink_with(&self.plan, bound, |plan| mutant_failure(&mutant.simulation(), plan))
     }
 }
 

@@ -9,7 +9,7 @@ pub fn quantile<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
 }
 
 /// A number with commas between its thousands, as in `12,345`.
-pub fn thousands(number: u64) -> String {
+pub fn format_thousands(number: u64) -> String {
     indicatif::HumanCount(number).to_string()
 }
 

@@ -3,10 +3,10 @@
 use std::sync::OnceLock;
 
 use clap::ValueEnum;
-use symbolon_engine::search::{Branch, Exploration, Outline};
+use symbolon_engine::search::{Branch, Exploration, PlanOutline};
 use symbolon_engine::seed_runner::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::shrink::ShrinkLimits;
-use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, Step};
+use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceStep};
 
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
@@ -14,11 +14,11 @@ use crate::generators::{
     branch, generate, generate_admin_race, generate_busy, generate_candidate, generate_codes, generate_mixed,
     generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
 };
-use crate::guidance::{Probe, outline};
+use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::mutants::CATALOGUE;
 use crate::plan::Plan;
-use crate::plan::patterns::Origin;
+use crate::plan::patterns::PlanOrigin;
 use crate::runner::phases;
 
 /// The number of hash characters that reports show.
@@ -45,12 +45,12 @@ pub struct Simulation {
 
 impl SimulationMode {
     /// Combines this mode with an optional mutant.
-    pub fn with(self, planted: Option<ActiveMutant>) -> Simulation {
-        Simulation { world: self, planted }
+    pub fn with_mutant(self, mutant: Option<ActiveMutant>) -> Simulation {
+        Simulation { world: self, planted: mutant }
     }
 
     /// The name on the command line.
-    pub fn mode(self) -> &'static str {
+    pub fn cli_name(self) -> &'static str {
         match self {
             SimulationMode::Quick => "core",
             SimulationMode::Whole => "turmoil",
@@ -58,9 +58,9 @@ impl SimulationMode {
     }
 
     /// Converts a name in JSON output to the name on the command line. An unknown name is returned unchanged.
-    pub fn mode_of(name: &str) -> &str {
+    pub fn cli_name_for(name: &str) -> &str {
         match [SimulationMode::Quick, SimulationMode::Whole].into_iter().find(|world| world.name() == name) {
-            Some(world) => world.mode(),
+            Some(world) => world.cli_name(),
             None => name,
         }
     }
@@ -86,7 +86,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn mode_name(&self) -> &str {
-        self.world.mode()
+        self.world.cli_name()
     }
 
     fn bugs(&self) -> Vec<Bug> {
@@ -98,12 +98,12 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn with_bug(&self, name: Option<&str>) -> Option<Simulation> {
-        Some(self.world.with(name.map(str::parse).transpose().ok()?))
+        Some(self.world.with_mutant(name.map(str::parse).transpose().ok()?))
     }
 
     fn arguments(&self) -> Vec<String> {
-        let world = ["--world", self.world.mode()];
-        let bug = self.planted.map(|planted| ["--bug", planted.name()]);
+        let world = ["--world", self.world.cli_name()];
+        let bug = self.planted.map(|mutant| ["--bug", mutant.name()]);
         world.into_iter().chain(bug.into_iter().flatten()).map(str::to_owned).collect()
     }
 
@@ -112,7 +112,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn situations(&self) -> Vec<&'static str> {
-        Situation::of_seeds().map(Situation::name).collect()
+        Situation::reachable_by_seeds().map(Situation::name).collect()
     }
 
     fn bound(&self) -> ShrinkLimits {
@@ -144,7 +144,7 @@ impl symbolon_engine::World for Simulation {
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = match self.world {
-            SimulationMode::Quick => core_mode::unsupported(plan),
+            SimulationMode::Quick => core_mode::find_unsupported(plan),
             SimulationMode::Whole => turmoil_mode::unsupported(plan),
         }?;
         Some(format!("{file}:{line}: {problem}"))
@@ -152,7 +152,7 @@ impl symbolon_engine::World for Simulation {
 
     fn run(&self, plan: &Plan, run_mode: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
-            SimulationMode::Quick => core_mode::play(plan, self.planted, run_mode),
+            SimulationMode::Quick => core_mode::run_plan(plan, self.planted, run_mode),
             SimulationMode::Whole => {
                 let outcome = turmoil_mode::play(plan, self.planted, run_mode);
                 (outcome.verdict, outcome.steps)
@@ -163,7 +163,7 @@ impl symbolon_engine::World for Simulation {
 
     fn inspect(&self, plan: &Plan, reseed: Option<Reseed>) -> Inspection {
         let mut verdict = match self.world {
-            SimulationMode::Quick => core_mode::inspect(plan, self.planted, reseed),
+            SimulationMode::Quick => core_mode::inspect_plan(plan, self.planted, reseed),
             SimulationMode::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
         };
         let details = std::mem::take(&mut verdict.details);
@@ -171,7 +171,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn explore(&self, plan: &Plan) -> Exploration {
-        let probe = Probe::new(plan);
+        let probe = CoverageProbe::new(plan);
         let run = if self.world == SimulationMode::Quick {
             core_mode::run_with_check
         } else {
@@ -185,7 +185,7 @@ impl symbolon_engine::World for Simulation {
         Some(Plan { origin: self.origin(), ..branch(from, self.world == SimulationMode::Whole) })
     }
 
-    fn outline(&self, plan: &Plan) -> Outline {
+    fn outline(&self, plan: &Plan) -> PlanOutline {
         outline(plan, self.world == SimulationMode::Whole)
     }
 
@@ -195,14 +195,14 @@ impl symbolon_engine::World for Simulation {
 }
 
 impl Simulation {
-    fn origin(&self) -> Origin {
-        Origin { is_turmoil: self.world == SimulationMode::Whole, planted: self.planted }
+    fn origin(&self) -> PlanOrigin {
+        PlanOrigin { is_turmoil: self.world == SimulationMode::Whole, planted: self.planted }
     }
 }
 
 /// Converts the result of a run to the engine's type.
-fn engine_verdict(verdict: phases::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
-    let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
+fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) -> symbolon_engine::Verdict {
+    let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.hit_count(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
     symbolon_engine::Verdict {
         reached: reached.chain(counted).collect(),

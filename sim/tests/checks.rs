@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_sim::checks::{Checks, Moment, Observation};
-use symbolon_sim::environment::crypto::{SeededRandom, crypto};
+use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::model::Batch;
 use symbolon_sim::plan::Plan;
 
@@ -22,8 +22,8 @@ fn failed_check(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'sta
     let plan = plan();
     let moment = Moment { at_ms: 0, node: 0, plan: &plan };
     let mut checks = Checks::new(&plan);
-    checks.see(moment, &Observation::Secrets(&[[7; 32], secret]));
-    checks.see(moment, observation);
+    checks.observe(moment, &Observation::Secrets(&[[7; 32], secret]));
+    checks.observe(moment, observation);
     checks.failure().map(|failure| failure.check)
 }
 
@@ -34,7 +34,7 @@ fn secret() -> [u8; 32] {
 
 #[test]
 fn leaked_secret_is_detected_at_every_offset() {
-    let crypto = crypto(Arc::new(SeededRandom::new(1)));
+    let crypto = fake_crypto(Arc::new(SeededRandom::new(1)));
     let keys = IdentityKeys::generate(&crypto);
     for at in 0..OFFSETS {
         for after in [0, 1, 9, 40] {
@@ -86,7 +86,7 @@ fn each_check_declares_the_observation_kinds_it_matches() {
         let source = std::fs::read_to_string(entry.path()).expect("a check can be read");
         let (name, is_check) = (entry.file_name(), source.contains("impl Check for"));
         if is_check {
-            let kinds = identifiers_after(&source, "Kinds::").into_iter().filter(|kind| kind != "none").collect();
+            let kinds = identifiers_after(&source, "KindSet::").into_iter().filter(|kind| kind != "none").collect();
             assert_eq!(identifiers_after(&source, "Observation::"), kinds, "{name:?}");
             seen += 1;
         }

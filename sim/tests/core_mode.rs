@@ -74,7 +74,7 @@ fn plan_round_trips_through_toml() {
 
 #[test]
 fn passing_plan_is_not_shrunk() {
-    assert!(shrink(&SimulationMode::Quick.with(None), &generate(3), ShrinkLimits::QUICK).is_none());
+    assert!(shrink(&SimulationMode::Quick.with_mutant(None), &generate(3), ShrinkLimits::QUICK).is_none());
 }
 
 /// A step fails because its node is down. A lenient plan would skip it and pass.
@@ -96,7 +96,7 @@ do = { define-scope = "read" }
 #[test]
 fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
     let plan = Plan::parse("down.toml", DOWN).expect("it is a plan");
-    let shrunk = shrink(&SimulationMode::Quick.with(None), &plan, ShrinkLimits::QUICK).expect("it fails");
+    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("it fails");
     assert_eq!(shrunk.plan.acts.len(), 2, "{}", shrunk.plan.to_toml());
     let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("it is a plan");
     assert_eq!(run(&written).failure.map(|failure| failure.check), Some("step"));

@@ -126,7 +126,7 @@ fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
         (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
-    let hits = |mark: Situation| all.iter().filter(|coverage| coverage.times(mark) > 0).count();
+    let hits = |mark: Situation| all.iter().filter(|coverage| coverage.hit_count(mark) > 0).count();
     let is_directed = |mark: &Situation| DIRECTED.iter().any(|(other, _)| other == mark);
     let never = Situation::ALL.iter().filter(|mark| hits(**mark) == 0 && !is_directed(mark));
     let never: Vec<_> = never.map(|mark| mark.name()).collect();
@@ -137,9 +137,10 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
 fn plans_reach_the_situations_that_seeds_rarely_reach() {
     let mut missed = Vec::new();
     for world in [SimulationMode::Quick, SimulationMode::Whole] {
-        let unreached = DIRECTED.iter().filter(|(point, name)| coverage(name, &plan(name), world).times(*point) == 0);
+        let unreached =
+            DIRECTED.iter().filter(|(point, name)| coverage(name, &plan(name), world).hit_count(*point) == 0);
         missed.extend(
-            unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.mode())),
+            unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.cli_name())),
         );
     }
     assert!(missed.is_empty(), "{}", missed.join("\n"));
@@ -184,7 +185,8 @@ fn scripts() -> impl Iterator<Item = (String, String)> {
 #[test]
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
-    (0..GATE_CORE_SEEDS).for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with(None).draw(seed))));
+    (0..GATE_CORE_SEEDS)
+        .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with_mutant(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
     let total: u64 = report.verdicts.values().sum();
     assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);

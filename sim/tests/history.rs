@@ -5,9 +5,9 @@ use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::history::{DeliveryOutcome, Entry, History, HistoryEvent, LossReason};
 use symbolon_engine::report::causes::Tracer;
 use symbolon_engine::report::describe;
-use symbolon_engine::report::html::{Page, page};
+use symbolon_engine::report::html::{Page, render_page};
 use symbolon_engine::report::story::story;
-use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_sim::generators::generate;
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::plan::Plan;
@@ -82,7 +82,7 @@ fn recording_changes_nothing() {
 
 #[test]
 fn timeline_shows_convergence() {
-    let text = timeline(&history_of(SPLIT), Detail::Usual);
+    let text = timeline(&history_of(SPLIT), DetailLevel::Usual);
     let lines: Vec<&str> = text.lines().collect();
     let heads: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(heads, ["time", "node", "event", "n1", "n2", "n3", "n4"]);
@@ -94,7 +94,7 @@ fn timeline_shows_convergence() {
     assert!(!all_equal(deleted), "{text}");
     assert!(states(lines[lines.len() - 1])[0] != states(lines[lines.len() - 1])[1], "n4 stays behind: {text}");
     assert!(lines.iter().any(|line| line.contains("n3    down")), "{text}");
-    assert_eq!(text, timeline(&history_of(SPLIT), Detail::Usual));
+    assert_eq!(text, timeline(&history_of(SPLIT), DetailLevel::Usual));
 }
 
 /// Node records and wrapping keys are part of the state, although no step of a plan names them.
@@ -113,7 +113,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
         assert!(is_equal(&after[0]), "{step}");
         // The expectation is checked every 5 ms.
         let last_unmet = before.iter().rfind(|entry| entry.at_ms + 5 < after[0].at_ms).expect("it takes time");
-        assert!(!is_equal(last_unmet), "{step}: {}", timeline(&history, Detail::All));
+        assert!(!is_equal(last_unmet), "{step}: {}", timeline(&history, DetailLevel::All));
     }
 }
 
@@ -121,7 +121,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
 fn the_timeline_contains_no_random_ids() {
     for seed in 0..8 {
         let history = core_mode::run_with_history(&generate(seed)).history.expect("the history was asked for");
-        let text = timeline(&history, Detail::All);
+        let text = timeline(&history, DetailLevel::All);
         let random =
             |word: &&str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
         let word = text.split(|c: char| c.is_whitespace() || ":\"/()[]".contains(c)).find(random);
@@ -203,7 +203,7 @@ fn the_page_needs_no_other_files() {
     let told = story(&history);
     let weather = ["calm </script>".to_owned()];
     let (title, about, replay) = ("A <split>", "More of it.", "replay");
-    let text = page(&Page { title, about, replay, weather: &weather, history: &history, story: &told });
+    let text = render_page(&Page { title, about, replay, weather: &weather, history: &history, story: &told });
     for outside in ["src=", "href=", "url(", "import ", "fetch("] {
         assert!(!text.contains(outside), "{outside}");
     }
@@ -214,12 +214,12 @@ fn the_page_needs_no_other_files() {
 #[test]
 fn explain_finds_when_a_failure_became_certain() {
     let plan = Plan::parse("split.toml", SPLIT).expect("the plan is sound");
-    let explained = explain(&SimulationMode::Quick.with(None), &plan, ExplainBudget { points: 4, salts: 2 })
+    let explained = explain(&SimulationMode::Quick.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 2 })
         .expect("the plan fails");
     assert_eq!(explained.open_ms, None, "the plan alone brings it about");
     let lucky = |seed: u64| {
         let plan = Plan { seed, ..Plan::parse("luck.toml", LOSSY_PLAN).expect("the plan is sound") };
-        explain(&SimulationMode::Quick.with(None), &plan, ExplainBudget { points: 4, salts: 6 })
+        explain(&SimulationMode::Quick.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 6 })
     };
     let explained = (0..40).find_map(lucky).expect("some seed has bad luck");
     let open_ms = explained.open_ms.expect("other draws help at the beginning");
@@ -338,6 +338,6 @@ fn a_divergence_names_the_differing_objects() {
 #[test]
 fn only_the_full_timeline_shows_routine_key_exchange() {
     let history = history_of(include_str!("../../scenarios/split-and-heal.toml"));
-    assert!(!timeline(&history, Detail::Usual).contains("is fetched"));
-    assert!(timeline(&history, Detail::All).contains("is fetched"));
+    assert!(!timeline(&history, DetailLevel::Usual).contains("is fetched"));
+    assert!(timeline(&history, DetailLevel::All).contains("is fetched"));
 }

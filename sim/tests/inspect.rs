@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_engine::history::{Details, WriteOutcome};
+use symbolon_engine::history::{RunDetails, WriteOutcome};
 use symbolon_engine::{Inspection, Reseed, RunMode, World as _};
 use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::history::MAX_TEXT_CHARS;
@@ -76,7 +76,7 @@ fn deletion(fault_at: &str, fault: &str) -> Plan {
     plan(&format!("{create}\n{delete}\n{fault}\n[[step]]\ndo = {{ wait = \"400ms\" }}"))
 }
 
-fn final_state(details: &Details, node: usize) -> BTreeMap<&str, &str> {
+fn final_state(details: &RunDetails, node: usize) -> BTreeMap<&str, &str> {
     let mut fields = BTreeMap::new();
     for (name, value) in details.states.iter().filter(|state| state.node == node).flat_map(|state| &state.changed) {
         match value {
@@ -102,7 +102,7 @@ fn position(inspection: &Inspection, texts: &[&str]) -> usize {
 #[test]
 fn states_writes_and_operations_use_the_names_of_the_plan() {
     for mode in MODES {
-        let inspection = mode.with(None).inspect(&plan(REQUESTS), None);
+        let inspection = mode.with_mutant(None).inspect(&plan(REQUESTS), None);
         let details = &inspection.details;
         for (node, peer) in [(0, "n2"), (1, "n1")] {
             let state = final_state(details, node);
@@ -137,7 +137,7 @@ fn states_writes_and_operations_use_the_names_of_the_plan() {
 fn inspection_changes_neither_the_run_nor_its_history() {
     let plan = deletion("1520ms", r#"{ kill = true, for = "100ms" }"#);
     for mode in MODES {
-        let world = mode.with(None);
+        let world = mode.with_mutant(None);
         let (recorded, inspected) = (world.run(&plan, RunMode::WithHistory), world.inspect(&plan, None).verdict);
         assert_eq!((recorded.trace, recorded.counts), (inspected.trace, inspected.counts), "{mode:?}");
         assert_eq!(format!("{:?}", recorded.history), format!("{:?}", inspected.history), "{mode:?}");
@@ -157,7 +157,7 @@ fn a_crash_that_loses_a_write_is_in_the_story_and_leaves_the_request_open() {
         // The seed decides whether the pending write survives the crash.
         let lost = (0..12).find_map(|seed| {
             plan.seed = seed;
-            let inspection = mode.with(None).inspect(&plan, None);
+            let inspection = mode.with_mutant(None).inspect(&plan, None);
             (outcomes(&inspection, "delete client shop") == [WriteOutcome::Lost]).then_some(inspection)
         });
         let lost = lost.expect("some seed loses the write");
@@ -171,7 +171,7 @@ fn a_crash_that_loses_a_write_is_in_the_story_and_leaves_the_request_open() {
 #[test]
 fn a_failed_write_is_in_the_story() {
     for mode in MODES {
-        let inspection = mode.with(None).inspect(&deletion("1501ms", "{ fail-disk = true }"), None);
+        let inspection = mode.with_mutant(None).inspect(&deletion("1501ms", "{ fail-disk = true }"), None);
         assert_eq!(outcomes(&inspection, "delete client shop").first(), Some(&WriteOutcome::Failed), "{mode:?}");
         position(&inspection, &["disk rejects", "delete client shop"]);
     }
@@ -184,7 +184,7 @@ fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
         let tear = format!("[[step]]\nat = \"900ms\"\non = \"{node}\"\ndo = {{ tear-disk = true, for = \"10ms\" }}");
         let create = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
         let wait = "[[step]]\ndo = { wait = \"400ms\" }";
-        let inspection = mode.with(None).inspect(&plan(&format!("{tear}\n{create}\n{wait}")), None);
+        let inspection = mode.with_mutant(None).inspect(&plan(&format!("{tear}\n{create}\n{wait}")), None);
         let outcomes = inspection.details.writes.iter().filter_map(|write| write.ended);
         assert_eq!(outcomes.filter(|(_, outcome)| *outcome == WriteOutcome::Torn).count(), 1, "{mode:?}");
         assert!(inspection.verdict.failure.is_some(), "{mode:?}");
@@ -195,7 +195,7 @@ fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
 
 #[test]
 fn the_story_of_the_mutant_lose_writes_names_the_lost_write() {
-    let world = SimulationMode::Quick.with(Some(ActiveMutant::LoseWrites));
+    let world = SimulationMode::Quick.with_mutant(Some(ActiveMutant::LoseWrites));
     let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
     let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
     position(&failed, &["silently loses"]);
@@ -206,7 +206,8 @@ fn long_lists_are_bounded_and_begin_with_the_latest_change() {
     let many = "[[step]]\nat = \"1s\"\non = \"n1\"\ndo = { create-clients = \"app\", count = 30 }";
     let shop = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
     let wait = "[[step]]\ndo = { wait = \"200ms\" }";
-    let details = SimulationMode::Quick.with(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
+    let details =
+        SimulationMode::Quick.with_mutant(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
     let clients = final_state(&details, 0)["clients"];
     assert!(clients.starts_with("shop:") && clients.ends_with(" more"), "{clients}");
     let values = details.states.iter().flat_map(|state| &state.changed).filter_map(|(_, value)| value.as_ref());

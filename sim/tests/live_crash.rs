@@ -81,7 +81,7 @@ async fn acknowledged_writes_survive_twenty_crashes() {
             assert!(node.api.client(admin, id).await.unwrap().is_some(), "{} lost {id} later", node.name);
         }
     }
-    cluster.end().await.unwrap();
+    cluster.stop_all().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,7 +96,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     common::converged(&cluster, &admins).await;
     let victim = 1;
     let incarnation =
-        |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::of(stats).incarnation.unwrap());
+        |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::from_json(stats).incarnation.unwrap());
     let (node_before, incarnation_before) =
         incarnation(&cluster.nodes()[victim].api.stats(&admins[victim]).await.unwrap());
 
@@ -113,7 +113,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     for client in &clients {
         common::await_client(&node.api, &admins[victim], &client.id, Duration::from_secs(10)).await;
     }
-    let token = node.api.token(&clients[0], None).await.unwrap();
+    let token = node.api.request_client_token(&clients[0], None).await.unwrap();
     common::converged(&cluster, &admins).await;
     let peer = &cluster.nodes()[2].api;
     common::within(Duration::from_secs(5), "its tokens are good elsewhere", async || {
@@ -123,5 +123,5 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
     // Peers must treat the node's next write as new, and not as a repeat from its former incarnation.
     let fresh = node.api.create_client(&admins[victim], "fresh", Auth::None, "").await.unwrap();
     common::await_client(peer, &admins[2], &fresh.id, Duration::from_secs(5)).await;
-    cluster.end().await.unwrap();
+    cluster.stop_all().await.unwrap();
 }

@@ -16,16 +16,17 @@ async fn change_replicates_within_a_heartbeat_after_a_lost_push() {
     let [first, second] = cluster.nodes() else { panic!("two nodes") };
     let network = cluster.network().unwrap();
     // No request reaches the second node from now on; it can only send requests of its own.
-    network.shut(1);
+    network.block_inbound(1);
     for _ in 0..3 {
         let client = first.api.create_client(&admins[0], "unheard", Auth::None, "").await.unwrap();
         common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + SLACK).await;
     }
-    common::within(HEARTBEAT + SLACK, "the first node was refused", async || network.refused() > 0).await;
+    common::within(HEARTBEAT + SLACK, "the first node was refused", async || network.blocked_request_count() > 0)
+        .await;
     network.open(1);
     let client = first.api.create_client(&admins[0], "heard", Auth::None, "").await.unwrap();
     common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + SLACK).await;
-    cluster.end().await.unwrap();
+    cluster.stop_all().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,7 +40,7 @@ async fn paused_peer_delays_no_other_node_and_catches_up_on_resume() {
     for _ in 0..5 {
         let client = writer.create_client(&admins[0], "meanwhile", Auth::ClientSecretBasic, "").await.unwrap();
         common::await_client(&cluster.nodes()[2].api, &admins[2], &client.id, SLACK).await;
-        let token = writer.token(&client, None).await.unwrap();
+        let token = writer.request_client_token(&client, None).await.unwrap();
         assert!(cluster.nodes()[2].api.introspect(&client, &token).await.unwrap(), "tokens go on");
         clients.push(client);
     }
@@ -48,5 +49,5 @@ async fn paused_peer_delays_no_other_node_and_catches_up_on_resume() {
     for client in &clients {
         common::await_client(&cluster.nodes()[1].api, &admins[1], &client.id, HEARTBEAT + 5 * SLACK).await;
     }
-    cluster.end().await.unwrap();
+    cluster.stop_all().await.unwrap();
 }

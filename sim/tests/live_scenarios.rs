@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use symbolon_sim::modes::live::cluster::NodeConfigError;
-use symbolon_sim::modes::live::{ActOutcome, LiveRun, Ports, Progress, unsupported};
+use symbolon_sim::modes::live::{ActOutcome, LiveRun, PortSelection, Progress, find_unsupported};
 use symbolon_sim::plan::Plan;
 
 /// No plan here may take longer, however busy the machine is.
@@ -31,11 +31,11 @@ fn plan(text: &str) -> Plan {
 async fn run(text: &str) -> Vec<ActOutcome> {
     let run = async {
         let plan = plan(text);
-        assert_eq!(unsupported(&plan), None);
-        let (mut live, started) = LiveRun::start(&plan, Ports::Auto, true).await.unwrap();
+        assert_eq!(find_unsupported(&plan), None);
+        let (mut live, started) = LiveRun::start(&plan, PortSelection::Auto, true).await.unwrap();
         let mut outcomes = vec![started];
         for act in &plan.acts {
-            outcomes.extend(live.act(act, &NoProgress).await);
+            outcomes.extend(live.run_act(act, &NoProgress).await);
             if outcomes.iter().any(|outcome| outcome.saw.is_err()) {
                 return (outcomes, live);
             }
@@ -44,7 +44,7 @@ async fn run(text: &str) -> Vec<ActOutcome> {
         (outcomes, live)
     };
     let (outcomes, live) = tokio::time::timeout(TIMEOUT, run).await.expect("in time");
-    live.cluster().end().await.unwrap();
+    live.cluster().stop_all().await.unwrap();
     outcomes
 }
 
@@ -365,15 +365,17 @@ async fn nodes_excluded_from_the_heal_stay_isolated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unsupported_plan_is_rejected_before_live_nodes_start() {
-    let said = |text: &str| unsupported(&plan(text)).map(|cannot| (cannot.line, cannot.problem)).unwrap_or_default();
+    let said =
+        |text: &str| find_unsupported(&plan(text)).map(|cannot| (cannot.line, cannot.problem)).unwrap_or_default();
     let step = said("nodes = 1\n[[step]]\ndo = { wait = \"1s\" }\n[[step]]\ndo = { step-clock = \"+1h\" }\n");
     assert!(step.0 == 7 && step.1.starts_with("`step-clock` is not supported in live mode"), "{step:?}");
     let slow = said("nodes = 1\n[[step]]\ndo = { slow-disk = \"5s\" }\n");
     assert!(slow.1.contains("SQLite fails a commit"), "{slow:?}");
     let clocks = said("nodes = 1\nclocks.n1 = { offset = \"+1s\" }\n");
     assert!(clocks.1.contains("this machine's clock"), "{clocks:?}");
-    let parts =
-        unsupported(&Plan::parse("test.toml", "story = \"A test.\"\nnodes = 1\ngossip.part-cells = 2\n").unwrap());
+    let parts = find_unsupported(
+        &Plan::parse("test.toml", "story = \"A test.\"\nnodes = 1\ngossip.part-cells = 2\n").unwrap(),
+    );
     let parts = parts.map(|cannot| cannot.problem).unwrap_or_default();
     assert!(parts.contains("`gossip.part-cells`"), "{parts:?}");
 
@@ -381,7 +383,7 @@ async fn unsupported_plan_is_rejected_before_live_nodes_start() {
         ("nodes = 1\ntokens = { key-lifetime = \"6s\" }\n", "tokens.key_lifetime_s"),
         ("nodes = 1\ntokens = { access-ttl = \"1500ms\" }\n", "tokens.access-ttl"),
     ] {
-        let error = LiveRun::start(&plan(text), Ports::Auto, true).await.err().unwrap();
+        let error = LiveRun::start(&plan(text), PortSelection::Auto, true).await.err().unwrap();
         assert!(error.is::<NodeConfigError>() && error.to_string().contains(key), "{error:#}");
     }
 }

@@ -21,6 +21,7 @@ mod plan_language;
 mod recording;
 mod recording_live;
 mod recording_scenario;
+mod released_paths;
 mod run_command;
 mod scenario_seeds;
 mod scripts;

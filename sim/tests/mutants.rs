@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use symbolon_engine::World as _;
-use symbolon_engine::seed_runner::{quietly, resolve_names};
+use symbolon_engine::seed_runner::{resolve_names, without_panic_output};
 use symbolon_engine::shrink::{Limit, ShrinkLimits};
 use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::generators::generate;
@@ -57,23 +57,21 @@ fn every_mutant_is_caught() {
 fn replay_shrunk(member: &CatalogueEntry) -> Option<SearchOutcome> {
     let found = format!("sim/tests/shrunk/{}.toml", member.name);
     let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).expect("a valid plan");
-    let catch = symbolon_engine::mutant_search::mutant_failure(&member.world(), &plan).map(|failure| Detection {
-        found,
-        plan,
-        failure,
-    });
+    let catch = symbolon_engine::mutant_search::mutant_failure(&member.simulation(), &plan)
+        .map(|failure| Detection { found, plan, failure });
     Some(SearchOutcome { catch, runs: 1, spent: Duration::ZERO })
 }
 
 fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
     for member in members {
-        let hunt = quietly(|| replay_shrunk(member).unwrap_or_else(|| find_mutant(member, None, BUDGET)));
+        let hunt =
+            without_panic_output(|| replay_shrunk(member).unwrap_or_else(|| find_mutant(member, None, BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
         match hunt.catch {
             Some(Detection { plan, failure, .. }) => {
-                let named = quietly(|| resolve_names(&member.world(), &plan, failure));
+                let named = without_panic_output(|| resolve_names(&member.simulation(), &plan, failure));
                 obscure.extend((!is_plain(&named.what)).then(|| format!("{}: {}", member.name, named.what)));
             }
             None => missed.push(member.name),
@@ -157,9 +155,10 @@ fn few_mutants_need_a_directed_plan_and_each_matches_its_file() {
 fn unanswered_request_is_detected_in_turmoil_mode() {
     let member =
         CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
-    let failure = turmoil_mode::run_with_mutant(&SimulationMode::Whole.with(None).draw(0), Some(member.planted))
-        .verdict
-        .failure;
+    let failure =
+        turmoil_mode::run_with_mutant(&SimulationMode::Whole.with_mutant(None).draw(0), Some(member.planted))
+            .verdict
+            .failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
 

@@ -212,7 +212,7 @@ fn create_clients_appends_numbers_to_the_prefix() {
     let Some(StepAction::CreateClients(create)) = known.steps().next().map(|step| &step.verb) else {
         panic!("clients")
     };
-    let each: Vec<_> = create.each().map(|one| (one.client, one.scope)).collect();
+    let each: Vec<_> = create.individual_steps().map(|one| (one.client, one.scope)).collect();
     assert_eq!(each, [("c-1".to_owned(), "a".to_owned()), ("c-2".to_owned(), "a".to_owned())]);
     assert_rejected(&format!("{text}[[step]]\ndo = {{ delete-client = \"c-3\" }}\n"), "creates the client `c-3`");
 }

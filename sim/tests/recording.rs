@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::common::HEARTBEAT;
-use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::modes::live::{Cluster, ClusterLayout};
 use symbolon_sim::plan::action::Auth;
 use symbolon_sim::plan::{GossipSettings, Span};
 
@@ -34,7 +34,8 @@ async fn playback_of_three_nodes_reports_outage_and_convergence() {
         heartbeat: Some(Span(HEARTBEAT)),
         ..GossipSettings::default()
     };
-    let mut cluster = Cluster::lay_out(&Layout { gossip, ..Layout::of(3) }).await.expect("files");
+    let mut cluster =
+        Cluster::create_files(&ClusterLayout { gossip, ..ClusterLayout::with_nodes(3) }).await.expect("files");
     let files: Vec<PathBuf> = ["n1", "n2", "n3"].map(|node| cluster.dir().join(format!("{node}.record"))).into();
     for node in ["n1", "n2", "n3"] {
         let config = cluster.dir().join(format!("{node}.toml"));
@@ -42,7 +43,7 @@ async fn playback_of_three_nodes_reports_outage_and_convergence() {
         writeln!(config, "\n[record]\nfile = \"{node}.record\"").expect("there is room");
     }
     cluster.start().await.expect("they start");
-    let admins = cluster.join().await.expect("they join");
+    let admins = cluster.bootstrap().await.expect("they join");
     common::converged(&cluster, &admins).await;
     cluster.kill(2).await.expect("it runs");
     let [first, second, _] = cluster.nodes() else { panic!("three nodes") };
@@ -54,8 +55,8 @@ async fn playback_of_three_nodes_reports_outage_and_convergence() {
     common::converged(&cluster, &admins).await;
     let back = |file: &Path| fs::read_to_string(file).expect("it is written").contains("peer_back");
     common::within(Duration::from_secs(20), "both hear it", async || back(&files[0]) && back(&files[1])).await;
-    let token = second.api.token(&client, None).await.expect("a token");
-    cluster.end().await.expect("they end");
+    let token = second.api.request_client_token(&client, None).await.expect("a token");
+    cluster.stop_all().await.expect("they end");
 
     let page = cluster.dir().join("page.html");
     let arguments: Vec<&Path> = files.iter().map(PathBuf::as_path).chain([Path::new("--html"), &page]).collect();

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::json;
 use symbolon_sim::history::recorded::{Incident, Recording, Window};
 use symbolon_sim::history::{History, HistoryEvent};
-use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::modes::live::{Cluster, ClusterLayout};
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, StepAction};
 use tokio::time::sleep;
@@ -56,7 +56,7 @@ fn now_ms() -> u64 {
 /// Kills n3 and pauses n2. Returns the outages with Unix times.
 async fn crash_and_pause(cluster: &mut Cluster) -> [Outage; 2] {
     cluster.start().await.expect("the nodes start");
-    let admins = cluster.join().await.expect("the nodes join");
+    let admins = cluster.bootstrap().await.expect("the nodes join");
     common::converged(cluster, &admins).await;
     let [first, second, third] = cluster.nodes() else { panic!("three nodes") };
     // A crash is dated by the node's last line, which this change makes recent.
@@ -75,14 +75,16 @@ async fn crash_and_pause(cluster: &mut Cluster) -> [Outage; 2] {
     second.resume().await.expect("the node runs");
     let pause = Outage { node: 1, is_pause: true, from_ms, length_ms: now_ms() - from_ms };
     sleep(Duration::from_millis(500)).await;
-    cluster.end().await.expect("the nodes stop");
+    cluster.stop_all().await.expect("the nodes stop");
     [crash, pause]
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario() {
     let names = ["oslo", "lima", "kyiv"].map(String::from).to_vec();
-    let mut cluster = Cluster::lay_out(&Layout { names: names.clone(), ..Layout::of(3) }).await.expect("files");
+    let mut cluster = Cluster::create_files(&ClusterLayout { names: names.clone(), ..ClusterLayout::with_nodes(3) })
+        .await
+        .expect("files");
     let files: Vec<PathBuf> = names.iter().map(|node| cluster.dir().join(format!("{node}.record"))).collect();
     for node in &names {
         let config = cluster.dir().join(format!("{node}.toml"));
@@ -92,7 +94,7 @@ async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario
     let done = crash_and_pause(&mut cluster).await;
 
     let recordings = Recording::read_all(&files).expect("the files are recordings");
-    let incident = Incident::of(&recordings);
+    let incident = Incident::from_recordings(&recordings);
     let history = incident.history(Window::default());
     let (recorded, since_ms) = (outages(&history), history.since_ms.expect("recordings have a wall clock"));
     for done in done {
@@ -109,7 +111,7 @@ async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario
     let is_named = |kind: &HistoryEvent| matches!(kind, HistoryEvent::Changed { what, .. } if what == "set scope");
     assert!(history.entries.iter().any(|entry| is_named(&entry.kind)));
 
-    let text = incident.scenario(Window::default(), None).text;
+    let text = incident.to_scenario(Window::default(), None).text;
     let plan = Plan::parse("incident.toml", &text).expect("the scenario is valid");
     assert!(plan.steps().any(|step| matches!(step.verb, StepAction::Kill(_)) && step.on.label() == "n3"), "{text}");
     let verdict = core_mode::run_with_history(&plan);
@@ -126,7 +128,7 @@ async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario
 
     let mut private = vec!["payroll".to_owned(), "margarethe".to_owned(), "alice".to_owned(), "127.0.0.1".to_owned()];
     for node in cluster.nodes() {
-        let id = node.info().await.expect("it was read at the start")["node_id"].as_str().expect("an ID");
+        let id = node.kem_info().await.expect("it was read at the start")["node_id"].as_str().expect("an ID");
         private.push(id[..8].to_owned());
     }
     private.iter().chain(&names).for_each(|name| assert!(!text.contains(name), "{name} is in {text}"));

@@ -159,7 +159,7 @@ const QUIET: Cluster<'static> = Cluster { faults: &[], changes: &[], end_s: 120,
 
 fn convert(files: &[PathBuf], window: Window) -> (Plan, Scenario) {
     let recordings = Recording::read_all(files).expect("the files are recordings");
-    let scenario = Incident::of(&recordings).scenario(window, None);
+    let scenario = Incident::from_recordings(&recordings).to_scenario(window, None);
     assert!(!scenario.text.contains("vault") && !scenario.text.contains("c0ffee"), "{}", scenario.text);
     assert!(scenario.notes.iter().all(|note| scenario.text.contains(note)));
     (
@@ -245,7 +245,7 @@ fn clock_steps_are_attributed_to_the_right_node_and_delays_are_not_offsets() {
 #[test]
 fn random_outages_are_the_same_in_the_recording_and_in_the_run() {
     for seed in 0..4 {
-        let draw = |place: i64, which: u64, limit: u64| KeyedRng::of(seed, place as u64).at(which).below(limit);
+        let draw = |place: i64, which: u64, limit: u64| KeyedRng::new(seed, place as u64).at(which).below(limit);
         let fault = |place: i64| {
             let cause = [Cause::Crash, Cause::Stop, Cause::Pause, Cause::LoseDisk][draw(place, 0, 4) as usize];
             let from_s = 15 + place * 50 + draw(place, 1, 10) as i64;
@@ -254,7 +254,7 @@ fn random_outages_are_the_same_in_the_recording_and_in_the_run() {
         let (faults, dir) = ([fault(0), fault(1)], tempfile::tempdir().expect("a directory"));
         let files = Cluster { faults: &faults, is_old: seed % 2 == 1, ..QUIET }.write(dir.path());
         let recordings = Recording::read_all(&files).expect("the files are recordings");
-        let history = Incident::of(&recordings).history(Window::default());
+        let history = Incident::from_recordings(&recordings).history(Window::default());
         assert!(
             !history
                 .entries

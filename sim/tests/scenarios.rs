@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use symbolon_engine::RunMode;
 use symbolon_engine::history::History;
-use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
@@ -30,7 +30,7 @@ fn stem(file: &Path) -> String {
 
 /// All scenarios, except those that require another mode.
 fn scenarios() -> Vec<(String, Plan)> {
-    read().filter(|(_, plan)| core_mode::unsupported(plan).is_none()).collect()
+    read().filter(|(_, plan)| core_mode::find_unsupported(plan).is_none()).collect()
 }
 
 fn read() -> impl Iterator<Item = (String, Plan)> {
@@ -77,7 +77,7 @@ fn every_scenario_passes_in_turmoil_mode() {
 #[test]
 fn every_replica_link_scenario_passes() {
     let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != LinkSetting::None).collect();
-    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::unsupported(plan).is_some()));
+    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::find_unsupported(plan).is_some()));
     let failures = failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
@@ -95,7 +95,7 @@ fn assert_timeline(dir: &str, name: &str, plan: &Plan, history: &History) {
     settings.set_snapshot_path(format!("../../{dir}"));
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
-    let page = format!("{}\n\n{LEGEND}\n\n{}", plan.story, timeline(history, Detail::Usual));
+    let page = format!("{}\n\n{LEGEND}\n\n{}", plan.story, timeline(history, DetailLevel::Usual));
     settings.bind(|| insta::assert_snapshot!(name, page));
 }
 
@@ -151,7 +151,7 @@ fn regression_plans_pass() {
     for file in plans {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let (world, failure) = match core_mode::unsupported(&plan) {
+        let (world, failure) = match core_mode::find_unsupported(&plan) {
             None => ("core", core_mode::run(&plan).failure),
             Some(_) => ("turmoil", turmoil_mode::run(&plan).verdict.failure),
         };

@@ -62,12 +62,12 @@ fn session_revoked_outside_the_ledger_fails_the_run() {
 #[test]
 fn modes_reject_unsupported_scripts() {
     let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"try-routes\" }\n");
-    assert!(turmoil_mode::unsupported(&routes).is_none() && core_mode::unsupported(&routes).is_some());
+    assert!(turmoil_mode::unsupported(&routes).is_none() && core_mode::find_unsupported(&routes).is_some());
     let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
     assert!(
         turmoil_mode::unsupported(&plan).is_none()
-            && live::unsupported(&plan).is_some()
-            && core_mode::unsupported(&plan).is_none()
+            && live::find_unsupported(&plan).is_some()
+            && core_mode::find_unsupported(&plan).is_none()
     );
 }
 

@@ -59,9 +59,9 @@ fn a_failure_replays_from_its_file_in_a_fresh_process() {
 
 #[test]
 fn candidates_and_their_branches_are_valid_in_their_mode() {
-    for world in [SimulationMode::Quick, SimulationMode::Whole].map(|world| world.with(None)) {
+    for world in [SimulationMode::Quick, SimulationMode::Whole].map(|world| world.with_mutant(None)) {
         for turn in 0..13 {
-            let rng = KeyedRng::of(turn, 0);
+            let rng = KeyedRng::new(turn, 0);
             let plan = world.candidate(turn, rng);
             let branch = world.branch(&Branch::new(&plan, 0, &[], rng)).expect("every plan has branches");
             for plan in [plan, branch] {
@@ -74,15 +74,15 @@ fn candidates_and_their_branches_are_valid_in_their_mode() {
 
 #[test]
 fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
-    let world = SimulationMode::Quick.with(None);
-    let plan = world.candidate(0, KeyedRng::of(1, 0));
+    let world = SimulationMode::Quick.with_mutant(None);
+    let plan = world.candidate(0, KeyedRng::new(1, 0));
     let exploration = world.explore(&plan);
     assert_eq!(exploration.verdict.trace, world.run(&plan, RunMode::Plain).trace);
     let at_ms = plan.until.ms() / 2;
     let early = |points: Vec<(u64, u64)>| points.into_iter().filter(|point| point.1 < at_ms).collect::<Vec<_>>();
     let mut departures = 0;
     for number in 0..4 {
-        let from = Branch::new(&plan, at_ms, exploration.moments(), KeyedRng::of(number, 0));
+        let from = Branch::new(&plan, at_ms, exploration.crash_points(), KeyedRng::new(number, 0));
         let branch = world.branch(&from).expect("every plan has branches");
         assert_reads_back(&branch);
         let branched = world.explore(&branch);
@@ -96,8 +96,8 @@ fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
 #[test]
 fn branches_of_a_scenario_keep_its_steps_and_drop_its_expectations() {
     let (world, scenario) =
-        (SimulationMode::Quick.with(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
-    let mut explorer = Explorer::around(&world, 0, scenario.clone());
+        (SimulationMode::Quick.with_mutant(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
+    let mut explorer = Explorer::from_scenario(&world, 0, scenario.clone());
     let mut with_faults = 0;
     for _ in 0..8 {
         let (plan, verdict) = explorer.run_next();

@@ -69,8 +69,8 @@ fn tour_command_reports_and_renders_the_failure() {
 #[test]
 fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
-    let shrunk =
-        shrink(&SimulationMode::Quick.with(None), &plan, ShrinkLimits::QUICK).expect("the scenario fails on purpose");
+    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK)
+        .expect("the scenario fails on purpose");
     assert!(shrunk.failure.what.contains("client shop is gone: n3: still present"), "{}", shrunk.failure.what);
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
@@ -79,7 +79,7 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     assert!(told.contains(": client shop is gone: n3: still present"), "{told}");
 }
 
-fn title(act: &symbolon_sim::plan::Act) -> String {
+fn title(act: &symbolon_sim::plan::PlanEntry) -> String {
     match &act.what {
         PlanItem::Step(step) => step.verb.title(),
         PlanItem::Expect(expect) => expect.title(),

@@ -195,7 +195,7 @@ fn generated_plans_have_client_load() {
 fn client_load_is_added_to_the_base_plan_of_the_seed() {
     for seed in 0..50 {
         let (plain, mut busy) = (generate(seed), generate_busy(seed));
-        let is_callers = |act: &symbolon_sim::plan::Act| !plain.acts.contains(act);
+        let is_callers = |act: &symbolon_sim::plan::PlanEntry| !plain.acts.contains(act);
         assert!(busy.acts.iter().filter(|act| is_callers(act)).count() >= 200, "seed {seed}");
         busy.acts.retain(|act| !is_callers(act));
         (busy.link, busy.callers, busy.real_cryptography) = (plain.link, plain.callers, false);
@@ -214,7 +214,7 @@ fn plan_with_client_load_round_trips() {
 #[test]
 fn signatures_match_rust_crypto() {
     let random = Arc::new(soft::SeededRandom::new([7; 32]));
-    let (ours, theirs) = (turmoil_mode::crypto(random.clone()).ecdsa, soft::crypto(random).ecdsa);
+    let (ours, theirs) = (turmoil_mode::seeded_crypto(random.clone()).ecdsa, soft::crypto(random).ecdsa);
     for at in 0..=255 {
         let scalar = *blake3::hash(&[at]).as_bytes();
         let (ours, theirs) = (ours.signing_key(&scalar), theirs.signing_key(&scalar));

@@ -35,7 +35,7 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
         (SimulationMode::Quick, 8),
         (SimulationMode::Whole, 3),
     ] {
-        let simulation = world.with(None);
+        let simulation = world.with_mutant(None);
         let generated = simulation.draw(seed);
         let mut resolved = generated.clone();
         resolved.resolve_patterns();
@@ -48,7 +48,7 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
 
 #[test]
 fn shrunk_plan_has_concrete_names() {
-    let simulation = SimulationMode::Quick.with(Some(ActiveMutant::LoseWrites));
+    let simulation = SimulationMode::Quick.with_mutant(Some(ActiveMutant::LoseWrites));
     let bound = ShrinkLimits { runs: 2, ..ShrinkLimits::QUICK };
     let shrunk = (0..20).find_map(|seed| shrink(&simulation, &simulation.draw(seed), bound));
     let text = shrunk.expect("a seed detects lost writes").plan.to_toml();
@@ -101,7 +101,7 @@ fn names_are_literal_unless_the_plan_enables_patterns() {
 fn reached(plan: &Plan, situation: Situation) -> [u32; 2] {
     [core_mode::run(plan), turmoil_mode::run(plan).verdict].map(|verdict| {
         assert_eq!(verdict.failure, None);
-        verdict.coverage.times(situation)
+        verdict.coverage.hit_count(situation)
     })
 }
 

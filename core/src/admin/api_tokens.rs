@@ -16,8 +16,8 @@ use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
 use crate::state::{
-    Activity, ApiToken, Capability, CellId, CutoffSubject, DataKey, MAX_TOKEN_OWNERS, Rejection, StoredToken,
-    TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
+    Activity, ApiToken, Capability, CellId, CredentialRejection, CutoffSubject, DataKey, MAX_TOKEN_OWNERS,
+    StoredToken, TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -111,19 +111,19 @@ pub enum ApiTokenFault {
 pub fn api_token_id(token: &str) -> Option<&str> {
     let (id, secret) = token.strip_prefix(API_TOKEN_PREFIX)?.split_once('_')?;
     let is_base64url = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-    (is_id(id) && secret.len() == SECRET_CHARS && secret.bytes().all(is_base64url)).then_some(id)
+    (is_token_id(id) && secret.len() == SECRET_CHARS && secret.bytes().all(is_base64url)).then_some(id)
 }
 
-fn is_id(text: &str) -> bool {
+fn is_token_id(text: &str) -> bool {
     text.len() == ID_CHARS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-fn hash(token: &str) -> [u8; 32] {
+fn hash_token(token: &str) -> [u8; 32] {
     Sha256::digest(token.as_bytes()).into()
 }
 
 /// The user who manages tokens, or `None` for the operator.
-fn manager<'a>(state: &View, actor: &'a Actor) -> Result<Option<&'a str>, Refusal> {
+fn managing_user<'a>(state: &View, actor: &'a Actor) -> Result<Option<&'a str>, Refusal> {
     match actor {
         Actor::Operator => Ok(None),
         Actor::User(user) if state.is_admin(user) && state.user(user).is_some_and(|user| !user.is_disabled) => {
@@ -152,22 +152,23 @@ fn eligible_owner(state: &View, user: &str, role: TokenRole) -> Result<TokenOwne
 }
 
 /// Finds a token, which another node may have created a moment ago.
-fn find(state: &View, id: &str) -> Result<ApiToken, EarlyExit<Refusal>> {
-    state.merged_token(id).ok_or_else(|| match is_id(id) {
-        true => {
-            EarlyExit::Missing(state.newer(DataKey::ApiToken(id.to_owned())), Refusal::not_found("API token", id))
-        }
+fn find_token(state: &View, id: &str) -> Result<ApiToken, EarlyExit<Refusal>> {
+    state.merged_token(id).ok_or_else(|| match is_token_id(id) {
+        true => EarlyExit::Missing(
+            state.newer_lookup(DataKey::ApiToken(id.to_owned())),
+            Refusal::not_found("API token", id),
+        ),
         // The text may be a whole token, which must not reach the audit log.
         false => Refusal::invalid("id", "an API token's ID consists of 16 hexadecimal digits").into(),
     })
 }
 
 /// The audit log's subject for a token's ID.
-fn subject_of(id: &str) -> String {
-    if is_id(id) { id.to_owned() } else { String::new() }
+fn audit_subject(id: &str) -> String {
+    if is_token_id(id) { id.to_owned() } else { String::new() }
 }
 
-fn details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> AuditDetails {
+fn non_null_details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> AuditDetails {
     fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
@@ -204,7 +205,7 @@ impl CreateApiToken {
 }
 
 /// Removes the oldest inactive tokens. Their revocations stay longer, because a concurrent transfer restores a record.
-fn prune(state: &View, now: Wall) -> Vec<Change> {
+fn prune_inactive_tokens(state: &View, now: Wall) -> Vec<Change> {
     let (mut inactive, mut recent) = (Vec::new(), Vec::new());
     for (id, token) in state.all::<ApiToken>("") {
         // No link lasts longer than a reusable invitation.
@@ -239,7 +240,7 @@ impl Decision for CreateApiToken {
 
     fn details(&self, _: &View) -> AuditDetails {
         let grants: Vec<&str> = self.grants.iter().map(|grant| grant.name()).collect();
-        details([
+        non_null_details([
             ("owner", json!(self.owner())),
             ("role", json!(self.role.name())),
             ("grants", json!(grants)),
@@ -249,7 +250,7 @@ impl Decision for CreateApiToken {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
         let (state, now) = (on.state, on.now.wall);
-        let creator = manager(state, &self.creator)?;
+        let creator = managing_user(state, &self.creator)?;
         self.check(state, now)?;
         let unnamed = || Refusal::invalid("owner", "an API token that is created on a node's host needs an owner");
         let owner = eligible_owner(state, self.owner().ok_or_else(unnamed)?, self.role)?;
@@ -260,7 +261,7 @@ impl Decision for CreateApiToken {
         let token = Zeroizing::new([API_TOKEN_PREFIX, &id, "_", &secret].concat());
         let record = ApiToken {
             name: self.name.clone(),
-            hash: hash(&token),
+            hash: hash_token(&token),
             role: self.role,
             grants: self.grants.clone(),
             created: now,
@@ -272,7 +273,7 @@ impl Decision for CreateApiToken {
             cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),
         };
         let mut changes = vec![Change::put(id.as_str(), &record)?];
-        changes.extend(prune(state, now));
+        changes.extend(prune_inactive_tokens(state, now));
         Ok((CreatedApiToken { id, token }, changes))
     }
 }
@@ -288,15 +289,15 @@ impl Decision for RevokeApiToken {
     }
 
     fn subject(&self) -> String {
-        subject_of(&self.id)
+        audit_subject(&self.id)
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        details([("name", json!(before.get::<ApiToken>(&self.id).map(|token| &token.name)))])
+        non_null_details([("name", json!(before.get::<ApiToken>(&self.id).map(|token| &token.name)))])
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        find(on.state, &self.id)?;
+        find_token(on.state, &self.id)?;
         Ok(((), Change::revoke(Revocation::ApiToken(&self.id), on.state)))
     }
 }
@@ -308,12 +309,12 @@ impl Decision for TransferApiToken {
     const NAME: &'static str = "transfer_api_token";
 
     fn subject(&self) -> String {
-        subject_of(&self.id)
+        audit_subject(&self.id)
     }
 
     fn details(&self, before: &View) -> AuditDetails {
         let token = before.get::<ApiToken>(&self.id);
-        details([
+        non_null_details([
             ("name", json!(token.map(|token| &token.name))),
             ("former_owner", json!(token.map(|token| &token.owner.user))),
             ("owner", json!(self.owner)),
@@ -322,8 +323,8 @@ impl Decision for TransferApiToken {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, self.id.as_str());
-        let by = manager(state, &self.by)?;
-        let mut token = find(state, id)?;
+        let by = managing_user(state, &self.by)?;
+        let mut token = find_token(state, id)?;
         if state.token_status(id, on.now.wall) != Some(TokenStatus::Active) {
             return Err(Refusal::invalid("id", "an expired or revoked API token cannot be transferred").into());
         }
@@ -356,9 +357,12 @@ impl Decision for AuthenticateApiToken {
         }
         let id = api_token_id(&self.token).ok_or(ApiTokenFault::Unknown)?;
         let Some(record) = state.get::<ApiToken>(id) else {
-            return Err(EarlyExit::Missing(state.newer(DataKey::ApiToken(id.to_owned())), ApiTokenFault::Unknown));
+            return Err(EarlyExit::Missing(
+                state.newer_lookup(DataKey::ApiToken(id.to_owned())),
+                ApiTokenFault::Unknown,
+            ));
         };
-        if !bool::from(record.hash[..].ct_eq(&hash(&self.token)[..])) {
+        if !bool::from(record.hash[..].ct_eq(&hash_token(&self.token)[..])) {
             return Err(ApiTokenFault::Unknown.into());
         }
         Ok((active_access(state, id, on.now.wall)?, Vec::new()))
@@ -369,8 +373,8 @@ impl Decision for AuthenticateApiToken {
 pub(super) fn active_access(state: &View, id: &str, now: Wall) -> Result<TokenAccess, ApiTokenFault> {
     match state.check(&StoredToken::find(state, id).ok_or(ApiTokenFault::Unknown)?, now) {
         Ok(()) => state.token_access(id).ok_or(ApiTokenFault::Unknown),
-        Err(Rejection::Unavailable) => Err(ApiTokenFault::NotReady),
-        Err(Rejection::Expired) => Err(ApiTokenFault::Expired),
+        Err(CredentialRejection::Unavailable) => Err(ApiTokenFault::NotReady),
+        Err(CredentialRejection::Expired) => Err(ApiTokenFault::Expired),
         Err(_) => Err(ApiTokenFault::Revoked),
     }
 }

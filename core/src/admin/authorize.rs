@@ -6,12 +6,12 @@ use std::sync::Arc;
 use super::api_tokens::{ApiTokenFault, active_access};
 use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
-use crate::login::exposure::Channel;
+use crate::login::exposure::CredentialChannel;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, UserDenial, Work};
 use crate::state::{
-    CellId, Client, CollectionInfo, CollectionValue, Guard, OffboardingSchedule, Permission, Rejection,
+    CellId, Client, CollectionInfo, CollectionValue, CredentialRejection, Guard, OffboardingSchedule, Permission,
     StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind, status,
 };
 use crate::time::Wall;
@@ -92,7 +92,7 @@ fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permissio
     let meets_policy = enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(state));
     match state.check(session, now) {
         Ok(()) if meets_policy && !session.is_only_for_link() => check_user(state, &session.user, needed)?,
-        Err(Rejection::Unavailable) => return Err(Refusal::Unavailable),
+        Err(CredentialRejection::Unavailable) => return Err(Refusal::Unavailable),
         _ => return Err(UserDenial::SessionEnded.into()),
     }
     // A browser is sent to the sign-in page before it submits a form, so its routes check its freshness.
@@ -140,10 +140,12 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
 
 /// All permissions that these changes require.
 pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permission> {
-    let guard = |cell: &CellId| CollectionInfo::of(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
+    let guard = |cell: &CellId| CollectionInfo::lookup(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
     let disables = |user: &str| {
         let key = CellId::new(status::USERS, user);
-        changes.iter().any(|it| matches!(it, Change::Put(cell, value) if *cell == key && *value == status::denied()))
+        changes
+            .iter()
+            .any(|it| matches!(it, Change::Put(cell, value) if *cell == key && *value == status::denied_value()))
     };
     let of_change = |change: &Change| match change {
         Change::Put(cell, value) => guard(cell).permissions(state, &cell.id, Some(value)),
@@ -201,7 +203,9 @@ where
             Outcome::Done { answer, changes } => authorize(&principal, on, changes)
                 .and_then(|()| self.1.answer_permission(on.state).filter(|_| answer.is_ok()).map_or(Ok(()), require))
                 .and_then(|()| record_inviter(on, &principal.actor(), changes))
-                .map(|()| Channel::of_actor(on.state, &principal.actor()).record(on.state, changes)),
+                .map(|()| {
+                    CredentialChannel::for_actor(on.state, &principal.actor()).record_exposure(on.state, changes)
+                }),
             Outcome::Work(Work::Settle(changes)) => authorize(&principal, on, changes),
             // Setting the current password changes nothing, so the response would confirm a guessed password.
             Outcome::Work(Work::VerifyPassword { .. }) if on.state.has_role(&self.subject()) => {

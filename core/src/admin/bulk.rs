@@ -1,4 +1,5 @@
-//! Plans and checks one user's share of a bulk change. It writes nothing: its steps are the requests for single changes.
+//! Plans and validates the part of a bulk edit that affects one user. It writes nothing, and returns the individual
+//! requests to make.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,7 @@ use super::users::patch_profile;
 use super::{EditUser, SetDisabled, SetMembership, must_repeat_denials};
 use crate::request::Refusal;
 use crate::state::name::normalize_name;
-use crate::state::{Claimant, CollectionValue, Group, Namespace, Profile, User, View, status};
+use crate::state::{CollectionValue, Group, NameClaimant, Namespace, Profile, User, View, status};
 
 /// Differences to apply to a user. Groups have their original names.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -101,7 +102,7 @@ impl BulkEdit {
             edit.remove_groups.retain(|group| !view.confers_role(group));
         }
         for group in edit.add_groups.iter().filter(|group| view.get::<Group>(group).is_none()) {
-            view.claim_name(Namespace::Groups, group, Claimant::Administrator)?;
+            view.claim_name(Namespace::Groups, group, NameClaimant::Administrator)?;
         }
         edit.check_user(view, name, user)?;
         Ok(edit)

@@ -20,8 +20,8 @@ use crate::oauth::pairwise;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, FormerSecret, ImportedSecret,
-    SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, ImportedSecret,
+    PreviousSecret, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
 };
 use crate::uri::with_lowercase_host;
 
@@ -197,13 +197,13 @@ pub(super) fn create(
         ..client.clone()
     };
     let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
-    check(&client, &Client::default())?;
+    validate_profile(&client, &Client::default())?;
     check_node_support(on, &client, &Client::default())?;
     let (id, mut changes) = match &given.id {
         Some(id) => (id.clone(), claim_id(on, id)?),
         None => (Sub::random(*on.crypto.bytes::<16>()).to_string(), Vec::new()),
     };
-    let (client, extra) = apps::prepare(on, &id, client, None)?;
+    let (client, extra) = apps::prepare_app(on, &id, client, None)?;
     changes.extend(extra);
     let secret = match (client.auth_method.has_secret(), &given.secret) {
         (true, Some(given)) => Some((given.clone(), hash_custom_secret(given)?)),
@@ -308,7 +308,7 @@ impl Decision for EditClient {
             ..with_lowercase_hosts(client, stored)
         };
         let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored)?;
-        check(&client, stored)?;
+        validate_profile(&client, stored)?;
         check_node_support(on, &client, stored)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
             let problem = "this method requires a client secret, and the app has none: create a new app instead";
@@ -319,7 +319,7 @@ impl Decision for EditClient {
                  instead";
             return Err(Refusal::invalid("token_endpoint_auth_method", problem).into());
         }
-        let (client, extra) = apps::prepare(on, &self.id, client, Some(stored))?;
+        let (client, extra) = apps::prepare_app(on, &self.id, client, Some(stored))?;
         let change = Change::edit(on.state, &self.id, &client)?;
         let changes = change
             .into_iter()
@@ -352,8 +352,8 @@ impl Decision for DeleteClient {
             Change::remove::<SharedSecrets>(&self.id),
         ];
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
-        changes.extend(super::logos::removal(on.state, &self.id));
-        changes.extend(apps::removal(on, &self.id, client));
+        changes.extend(super::logos::logo_removal(on.state, &self.id));
+        changes.extend(apps::deletion_changes(on, &self.id, client));
         perform!(DenyLoses, {
             // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
             changes.push(Change::deny(status::CLIENTS, &self.id));
@@ -392,7 +392,7 @@ pub(super) fn replace_secret(
     }
     let until = on.now.wall.after(FORMER_SECRET_TTL);
     let stored = on.state.client_secret(id);
-    let former = stored.map(|stored| FormerSecret { hash: stored.current, until });
+    let former = stored.map(|stored| PreviousSecret { hash: stored.current, until });
     let registration = stored.and_then(|stored| stored.registration);
     let secrets = ClientSecret { current, former, registration, creation: client.creation };
     let mut changes = vec![Change::put(id, &secrets)?];
@@ -410,7 +410,7 @@ pub(super) fn replace_secret(
 
 /// Validates the constraints that span several fields of a profile. URLs that are already stored are not checked
 /// again, because they were valid when they were saved.
-pub(super) fn check(client: &Client, stored: &Client) -> Result<(), Refusal> {
+pub(super) fn validate_profile(client: &Client, stored: &Client) -> Result<(), Refusal> {
     client.check_keycloak_fields()?;
     check_urls(client, stored)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
@@ -475,7 +475,7 @@ fn check_urls(client: &Client, stored: &Client) -> Result<(), Invalid> {
             }
         }
     }
-    for ((field, address), (_, stored)) in client.addresses().into_iter().zip(stored.addresses()) {
+    for ((field, address), (_, stored)) in client.url_fields().into_iter().zip(stored.url_fields()) {
         let Some(address) = address.as_deref().filter(|_| address != stored) else { continue };
         match field {
             "backchannel_logout_uri" if is_trusted => check_logout_uri(field, address)?,
@@ -496,9 +496,10 @@ fn check_node_support(on: &Context<'_>, client: &Client, stored: &Client) -> Res
         return Err(Refusal::invalid("token_endpoint_auth_method", problem));
     }
     if let Some(name) = client.subject_type.as_deref().filter(|_| client.subject_type != stored.subject_type)
-        && !pairwise::TYPES.contains(&name)
+        && !pairwise::SUBJECT_TYPES.contains(&name)
     {
-        let problem = format!("{name:?} is not a supported value; use one of: {}", pairwise::TYPES.join(", "));
+        let problem =
+            format!("{name:?} is not a supported value; use one of: {}", pairwise::SUBJECT_TYPES.join(", "));
         return Err(Refusal::invalid("subject_type", problem));
     }
     let introspection = (&client.introspection_signed_response_alg, &stored.introspection_signed_response_alg);

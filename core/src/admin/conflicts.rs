@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
-use crate::state::{Conflict, View};
+use crate::state::{EditConflict, View};
 
 /// Replaces the concurrent versions of an object with one value.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub struct ResolveConflict {
 }
 
 impl ResolveConflict {
-    fn find<'a>(&self, state: &'a View) -> Option<Conflict<'a>> {
+    fn find_conflict<'a>(&self, state: &'a View) -> Option<EditConflict<'a>> {
         state.conflicts().find(|conflict| format!("{:?}", conflict.cell) == self.object && conflict.id() == self.id)
     }
 }
@@ -32,12 +32,13 @@ impl Decision for ResolveConflict {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        self.find(before).map(|conflict| ("fields".to_owned(), json!(conflict.fields))).into_iter().collect()
+        self.find_conflict(before).map(|conflict| ("fields".to_owned(), json!(conflict.fields))).into_iter().collect()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let change =
-            self.find(on.state).and_then(|it| Some(Change::Put(it.cell.clone(), it.resolution(self.version)?)));
+        let change = self
+            .find_conflict(on.state)
+            .and_then(|it| Some(Change::Put(it.cell.clone(), it.resolving_value(self.version)?)));
         let problem = "the object was changed by another request: review it and try again";
         Ok(((), vec![change.ok_or_else(|| Refusal::invalid("conflict", problem))?]))
     }

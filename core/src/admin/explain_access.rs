@@ -89,7 +89,7 @@ impl SignInObstacle {
                 (!has_site).then_some(SignInObstacle::OriginConflict)
             }
             AppProtocol::Ldap => (!has_own_dn(view, app, user?)).then_some(SignInObstacle::AmbiguousName),
-            AppProtocol::Saml if IdentityProvider::of(view, id).is_none() => Some(SignInObstacle::NoCertificate),
+            AppProtocol::Saml if IdentityProvider::for_app(view, id).is_none() => Some(SignInObstacle::NoCertificate),
             AppProtocol::Saml => saml::name_id(view, id, user?).err().map(SignInObstacle::NoNameId),
         }
     }
@@ -184,7 +184,7 @@ fn new_user_denial(on: &Context<'_>, name: &str, apps: &[&str]) -> Result<Option
         NewUserStatus::NotFound => Some(DenialReason::Unknown),
         NewUserStatus::Inactive => Some(DenialReason::Ended),
         NewUserStatus::Unavailable => Some(DenialReason::DirectorySilent),
-        NewUserStatus::Active(groups) => apps.iter().find_map(|app| on.state.newcomer_may_use(&groups, app).err()),
+        NewUserStatus::Active(groups) => apps.iter().find_map(|app| on.state.new_user_may_use(&groups, app).err()),
         NewUserStatus::NeedsQuery(work) => return Err(EarlyExit::Work(work)),
     })
 }

@@ -6,7 +6,7 @@ use super::apply_patch;
 use crate::login::exposure;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
-use crate::state::{Claimant, Group, Membership, Namespace, WriteKind};
+use crate::state::{Group, Membership, NameClaimant, Namespace, WriteKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Decision for EditGroup {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
-        self.save(on, Claimant::Automation)
+        self.save(on, NameClaimant::Automation)
     }
 }
 
@@ -65,12 +65,12 @@ impl Decision for AddGroup {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
-        self.0.save(on, Claimant::Administrator)
+        self.0.save(on, NameClaimant::Administrator)
     }
 }
 
 impl EditGroup {
-    fn save(&self, on: &Context<'_>, by: Claimant<'_>) -> DecisionResult<Group> {
+    fn save(&self, on: &Context<'_>, by: NameClaimant<'_>) -> DecisionResult<Group> {
         let existing = on.state.get::<Group>(&self.name);
         let group = apply_patch("group", existing.unwrap_or(&Group::default()), &self.fields)?;
         if existing.is_some() {
@@ -79,7 +79,7 @@ impl EditGroup {
         }
         on.state.claim_name(Namespace::Groups, &self.name, by).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
-        changes.extend(Change::clear_former_groups(on.state, &[&self.name]));
+        changes.extend(Change::clear_previous_groups(on.state, &[&self.name]));
         Ok((group, changes))
     }
 }
@@ -147,7 +147,7 @@ impl Decision for SetMembership {
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         if self.belongs && !changes.is_empty() {
-            exposure::accept(on.state, &self.user, &self.group, &mut changes);
+            exposure::record_acceptance(on.state, &self.user, &self.group, &mut changes);
         }
         Ok(((), changes))
     }

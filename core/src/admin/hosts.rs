@@ -3,7 +3,7 @@
 
 use sha2::{Digest, Sha256};
 
-use super::members::{admit, is_allowlisted, no_cluster_key};
+use super::members::{admit_node, is_allowlisted, no_cluster_key};
 use super::{PeerInfo, join_message};
 use crate::config::{Config, host_of};
 use crate::crdt::NodeId;
@@ -54,11 +54,11 @@ impl Decision for JoinByHost {
             let problem = "the join request is not signed with the joining node's gossip key";
             return Err(HostFault::from(Refusal::invalid("by_newcomer", problem)).into());
         }
-        let is_known = state.roster.guests(name).any(|guest| guest == self.node.node);
+        let is_known = state.roster.invited_nodes(name).any(|guest| guest == self.node.node);
         if !is_known && let Some(problem) = self.host_conflict(state, name) {
             return Err(HostFault::Forbidden(problem).into());
         }
-        admit(on, &self.node, name, is_known).map_err(|stop| stop.map(HostFault::from))
+        admit_node(on, &self.node, name, is_known).map_err(|stop| stop.map(HostFault::from))
     }
 }
 
@@ -101,7 +101,7 @@ impl JoinByHost {
             *node != self.node.node && record.is_some_and(|record| host_of(&record.address) == host)
         };
         let known = state.nodes.keys().copied().filter(is_of_host);
-        let mut remaining = roster.guests(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
+        let mut remaining = roster.invited_nodes(name).chain(known).filter(|node| !roster.has_left(*node)).peekable();
         remaining.peek()?;
         Some(match remaining.any(|node| roster.is_member(node)) {
             true => "this host already has a node in the cluster: run `symbolon node leave` on that node first",

@@ -11,14 +11,15 @@ use zeroize::Zeroizing;
 use super::{AddUser, Password};
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
-use crate::login::exposure::Channel;
+use crate::login::exposure::CredentialChannel;
 use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit,
     Refusal, Revocation, Work,
 };
 use crate::state::{
-    Activity, Capability, CellId, Claimant, CollectionValue, CutoffSubject, DataKey, Group, InvitationCreator,
-    InvitationStatus, InvitationUse, Membership, Profile, Rejection, UserInvitation, View, WriteKind, name, status,
+    Activity, Capability, CellId, CollectionValue, CredentialRejection, CutoffSubject, DataKey, Group,
+    InvitationCreator, InvitationStatus, InvitationUse, Membership, NameClaimant, Profile, UserInvitation, View,
+    WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -187,14 +188,14 @@ impl Decision for CreateInvitation {
         };
         let id = UserInvitation::id_of(&secret);
         let mut changes = vec![Change::put(id.as_str(), &invitation)?];
-        changes.extend(remove_old(state, now));
+        changes.extend(prune_invitations(state, now));
         let link = format!("{}{INVITATION_PATH}{}", state.config.issuer.trim_end_matches('/'), *secret).into();
         Ok((NewInvitation { id, link, expires: invitation.expires }, changes))
     }
 }
 
 /// Removes invitations that expired long ago, with their uses and revocations.
-fn remove_old(state: &View, now: Wall) -> Vec<Change> {
+fn prune_invitations(state: &View, now: Wall) -> Vec<Change> {
     let old = state.all::<UserInvitation>("").filter(|(_, one)| one.expires.after(USER_INVITATION_RETENTION) <= now);
     let mut changes = Vec::new();
     for (id, _) in old.take(MAX_PRUNED_PER_WRITE) {
@@ -221,7 +222,7 @@ impl Decision for RevokeInvitation {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.value(UserInvitation::COLLECTION, &self.id).is_none() {
-            let missing = on.state.newer(DataKey::Invitation(self.id.clone()));
+            let missing = on.state.newer_lookup(DataKey::Invitation(self.id.clone()));
             return Err(EarlyExit::Missing(missing, Refusal::not_found("invitation", self.id.as_str())));
         }
         Ok(((), Change::revoke(Revocation::UserInvitation(&self.id), on.state)))
@@ -236,11 +237,11 @@ fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitatio
     }
     let Some((id, invitation)) = state.find_invitation(secret) else {
         // It may have been created on another node a moment ago.
-        let missing = state.newer(DataKey::Invitation(UserInvitation::id_of(secret)));
+        let missing = state.newer_lookup(DataKey::Invitation(UserInvitation::id_of(secret)));
         return Err(EarlyExit::Missing(missing, InvitationFault::Unknown));
     };
     match (state.check(&(&*id, invitation), on.now.wall), state.invitation_status(&id, invitation, on.now.wall)) {
-        (Err(Rejection::Unavailable), _) => Err(InvitationFault::NotReady.into()),
+        (Err(CredentialRejection::Unavailable), _) => Err(InvitationFault::NotReady.into()),
         (Ok(()), InvitationStatus::Open) => Ok((id, invitation)),
         (_, closed) => Err(InvitationFault::Closed(closed).into()),
     }
@@ -269,10 +270,13 @@ fn as_form_fault(refusal: Refusal) -> InvitationFault {
 impl UseInvitation {
     /// The profile of the new user. Many apps match accounts by address without reading `email_verified`, so an address
     /// that another user has is refused even though it would be unverified.
-    fn profile(&self, state: &View) -> Result<Profile, Invalid> {
+    fn new_user_profile(&self, state: &View) -> Result<Profile, Invalid> {
         let filled = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
         let email = filled(&self.email).map(|typed| name::email_address(&typed)).transpose()?;
-        if email.as_deref().is_some_and(|email| state.is_address_in_use(email) || state.namesake(email).is_some()) {
+        if email
+            .as_deref()
+            .is_some_and(|email| state.is_address_in_use(email) || state.user_with_same_name(email).is_some())
+        {
             return Err(Invalid::new("email", "another account already has this email address"));
         }
         // An unset flag would mean that an administrator entered the address, and password links could be sent to it.
@@ -308,18 +312,18 @@ impl Decision for UseInvitation {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {
         let (state, (id, invitation)) = (on.state, open(on, &self.secret)?);
-        let (user, profile) = (name::normalize_name(&self.username), self.profile(state)?);
+        let (user, profile) = (name::normalize_name(&self.username), self.new_user_profile(state)?);
         let add = |password| {
             let (name, groups) = (self.username.clone(), state.invitation_groups(invitation));
             let question = AddUser { name, profile: json!(profile), groups, password };
-            question.add(on, Claimant::Visitor).map_err(|stop| stop.map(as_form_fault))
+            question.add_user(on, NameClaimant::Visitor).map_err(|stop| stop.map(as_form_fault))
         };
         state.check_new_password(&user, &profile, &self.password).map_err(Invalid::from)?;
         // Claiming the name reads all profiles, so it happens once: after the cheap checks, and before the slow work.
         check_directory(on, &user).or_else(|stop| add(None).and(Err(stop)))?;
         let (sub, mut changes) = add(Some(Password::Plain(self.password.clone())))?;
         // A membership that an older build left behind has no subject, and would apply to the new owner of the name.
-        let prefix = Membership::prefix(&user);
+        let prefix = Membership::id_prefix(&user);
         for id in state.ids(Membership::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix)) {
             let cell = CellId::of::<Membership>(id.clone());
             if !changes.iter().any(|change| change.cell() == Some(&cell)) {
@@ -329,7 +333,7 @@ impl Decision for UseInvitation {
         let record = InvitationUse { user: user.clone(), sub, at: on.now.wall };
         changes.push(Change::put(InvitationUse::id(state, &id, sub), &record)?);
         if let Some(token) = invitation.creator.as_ref().and_then(|creator| creator.api_token.as_deref()) {
-            Channel::of_token(state, token).record(state, &mut changes);
+            CredentialChannel::for_token(state, token).record_exposure(state, &mut changes);
         }
         Ok((user, changes))
     }

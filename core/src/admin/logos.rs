@@ -56,12 +56,12 @@ impl Decision for RemoveAppLogo {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         on.state.get::<Client>(&self.id).ok_or_else(|| Refusal::not_found("client", &self.id))?;
-        Ok(((), removal(on.state, &self.id).into_iter().collect()))
+        Ok(((), logo_removal(on.state, &self.id).into_iter().collect()))
     }
 }
 
 /// The change that removes the logo stored under a client ID.
-pub(super) fn removal(state: &View, id: &str) -> Option<Change> {
+pub(super) fn logo_removal(state: &View, id: &str) -> Option<Change> {
     state.value(AppLogo::COLLECTION, id).map(|_| Change::remove::<AppLogo>(id))
 }
 

@@ -11,7 +11,7 @@ use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
-    Activity, DataKey, EntryId, EntryKind, Rejection, Roster, Statement, StatementKind, View, WriteKind,
+    Activity, CredentialRejection, DataKey, EntryId, EntryKind, Roster, Statement, StatementKind, View, WriteKind,
 };
 use crate::time::Wall;
 
@@ -144,7 +144,7 @@ impl Decision for FoundCluster {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<PublicPoint> {
-        let FoundCluster(said) = self;
+        let FoundCluster(statement) = self;
         let reject = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
         if on.state.roster.key().is_some() {
             return reject("this cluster already has a cluster key, which cannot be replaced");
@@ -153,9 +153,9 @@ impl Decision for FoundCluster {
         if !on.state.pinned.is_empty() {
             return Err(no_cluster_key().into());
         }
-        let admits_self = said.word == StatementKind::Admit && said.subject() == on.state.identity.node;
-        match admits_self && said.is_signed(on.crypto, &said.author) {
-            true => Ok((said.author, Vec::new())),
+        let admits_self = statement.word == StatementKind::Admit && statement.subject() == on.state.identity.node;
+        match admits_self && statement.is_signed(on.crypto, &statement.author) {
+            true => Ok((statement.author, Vec::new())),
             false => reject("the membership statement does not admit this node, or its signature is invalid"),
         }
     }
@@ -165,31 +165,31 @@ impl Decision for FoundCluster {
 pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
     let Some(key) = state.roster.key() else { return Vec::new() };
     let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
-    let open = state.entries.range(all).filter(|(id, _)| state.roster.guest(id.id).is_none());
-    let made = open.filter_map(|(id, _)| {
-        let said = Statement::from_bytes(state.entries.get(id)?.bytes())?;
-        let is_ended = state.last_acceptance().is_some_and(|accepted| said.made <= accepted);
-        (!is_ended).then_some((said.author(key)?, said.made.after(INVITATION_TTL)))
+    let open = state.entries.range(all).filter(|(id, _)| state.roster.invited_node(id.id).is_none());
+    let created = open.filter_map(|(id, _)| {
+        let statement = Statement::from_bytes(state.entries.get(id)?.bytes())?;
+        let is_ended = state.last_acceptance().is_some_and(|accepted| statement.made <= accepted);
+        (!is_ended).then_some((statement.author(key)?, statement.made.after(INVITATION_TTL)))
     });
-    made.filter(|(_, until)| *until > now).collect()
+    created.filter(|(_, until)| *until > now).collect()
 }
 
 /// How many invitations of this member can still be used.
 fn count_invitations(on: &Context<'_>, key: &PublicPoint, member: &PublicPoint) -> usize {
     let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
     let open = on.state.entries.range(all).filter(|(id, expiry)| {
-        let made = on.state.entries.get(id).and_then(|made| Statement::from_bytes(made.bytes()));
-        let is_own = made.is_some_and(|made| made.author == *member && made.is_signed(on.crypto, key));
-        *expiry > on.now.wall && is_own && on.state.roster.guest(id.id).is_none()
+        let created = on.state.entries.get(id).and_then(|created| Statement::from_bytes(created.bytes()));
+        let is_own = created.is_some_and(|created| created.author == *member && created.is_signed(on.crypto, key));
+        *expiry > on.now.wall && is_own && on.state.roster.invited_node(id.id).is_none()
     });
     open.count()
 }
 
 impl Join {
     fn is_signed(&self, on: &Context<'_>) -> bool {
-        let said = join_message(&self.node);
+        let statement = join_message(&self.node);
         let signed = |key: &PublicPoint, signature: &Signature| {
-            on.crypto.ecdsa.verifying_key(key).is_some_and(|key| key.verify(&said, signature))
+            on.crypto.ecdsa.verifying_key(key).is_some_and(|key| key.verify(&statement, signature))
         };
         signed(&self.invitation, &self.by_invitation) && signed(&self.node.gossip_key, &self.by_newcomer)
     }
@@ -204,17 +204,18 @@ impl Join {
 
     /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
     /// node, since that node may have made invitations in advance. Accepting an unconfirmed database ends invitations too.
-    pub(super) fn is_open(made: &[u8], name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
+    pub(super) fn is_open(created: &[u8], name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
         let accepted = state.last_acceptance().unwrap_or_default();
-        Statement::from_bytes(made).is_some_and(|said| {
-            let is_invitation =
-                said.word == StatementKind::Invites && said.subject == name && said.is_signed(crypto, key);
-            let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
-            let is_expired = state.has_expired(said.made.after(INVITATION_TTL), now);
-            let is_in_future = said.made > now.after(state.config.gossip.max_clock_drift);
-            let is_after_cutoff = said.made > roster.last_expulsion().max(roster.since()).max(accepted);
+        Statement::from_bytes(created).is_some_and(|statement| {
+            let is_invitation = statement.word == StatementKind::Invites
+                && statement.subject == name
+                && statement.is_signed(crypto, key);
+            let is_by_member = statement.author(key).is_some_and(|author| roster.is_member(author));
+            let is_expired = state.has_expired(statement.made.after(INVITATION_TTL), now);
+            let is_in_future = statement.made > now.after(state.config.gossip.max_clock_drift);
+            let is_after_cutoff = statement.made > roster.last_expulsion().max(roster.last_reset()).max(accepted);
             is_invitation && is_by_member && is_after_cutoff && !is_expired && !is_in_future
         })
     }
@@ -245,11 +246,11 @@ impl Decision for Join {
             // The invitation may have been made on another node a moment ago.
             let unknown =
                 Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
-            return Err(EarlyExit::Missing(state.newer(DataKey::Entry(entry)), unknown));
+            return Err(EarlyExit::Missing(state.newer_lookup(DataKey::Entry(entry)), unknown));
         };
         match state.check(&stored, on.now.wall) {
             Ok(()) => {}
-            Err(Rejection::Unavailable) => return Err(Refusal::Unavailable.into()),
+            Err(CredentialRejection::Unavailable) => return Err(Refusal::Unavailable.into()),
             Err(_) => return refuse("an administrator has revoked the invitation: request a new one"),
         }
         if !Join::is_open(stored.statement, name, (state, on.now.wall), on.crypto) {
@@ -263,7 +264,7 @@ impl Decision for Join {
         if roster.is_removed(self.node.node) {
             return refuse("this node was expelled or has left the cluster: it can only rejoin with a new identity");
         }
-        let is_known = match roster.guest(name) {
+        let is_known = match roster.invited_node(name) {
             // The newcomer retries, because the answer was lost or the member that answered is gone.
             Some(guest) if guest == self.node.node => true,
             Some(_) => {
@@ -282,12 +283,12 @@ impl Decision for Join {
                  inviting node",
             );
         }
-        admit(on, &self.node, name, is_known)
+        admit_node(on, &self.node, name, is_known)
     }
 }
 
 /// Pins the joining node and, unless it is already a member, admits it under the given invitation ID.
-pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> DecisionResult {
+pub(super) fn admit_node(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_known: bool) -> DecisionResult {
     node.terms.check(&on.state.config)?;
     if !on.state.roster.is_member(on.state.identity.node) {
         let problem =
@@ -298,14 +299,14 @@ pub(super) fn admit(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16], is_
         let problem = "the cluster has reached its maximum number of members";
         return Err(Refusal::invalid("invitation", problem).into());
     }
-    if !is_known && on.state.roster.out_len() >= MAX_OUT {
+    if !is_known && on.state.roster.removed_count() >= MAX_OUT {
         let problem = "the list of former members is full: run `symbolon node renew` first";
         return Err(Refusal::invalid("invitation", problem).into());
     }
     let ((), changes) = PinPeer(node.clone()).judge(on)?;
     let pinned = changes.into_iter().filter(|change| matches!(change, Change::Pin(_)));
-    let said = (!is_known).then_some(Change::Say(StatementKind::Admit, node.node, Some(invitation)));
-    Ok(((), pinned.chain(said).collect()))
+    let statement = (!is_known).then_some(Change::Say(StatementKind::Admit, node.node, Some(invitation)));
+    Ok(((), pinned.chain(statement).collect()))
 }
 
 impl Decision for Leave {
@@ -336,7 +337,7 @@ impl Decision for Leave {
                  its directory";
             return Err(Refusal::invalid("cluster", problem).into());
         }
-        let independent = roster.without(own);
+        let independent = roster.members_without(own);
         let dependent: Vec<NodeId> =
             roster.members().filter(|node| *node != own && !independent.contains(node)).collect();
         let (answer, changes) = match (dependent.is_empty(), independent.is_empty()) {
@@ -344,7 +345,7 @@ impl Decision for Leave {
             (false, true) => (LeaveOutcome::NeedsKey(dependent), Vec::new()),
             (false, false) => {
                 let ask = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
-                let needs_request = |node: &&NodeId| !roster.is_asked_for(own, **node);
+                let needs_request = |node: &&NodeId| !roster.is_takeover_requested(own, **node);
                 let changes = dependent.iter().filter(needs_request).map(ask).collect();
                 (LeaveOutcome::Waits(dependent), changes)
             }

@@ -51,7 +51,7 @@ pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<
     };
     let account = on.state.token_owner(user).ok_or_else(|| Refusal::not_found("user", user))?;
     let api_token = if let Actor::ApiToken(token) = actor { Some(token.id.clone()) } else { None };
-    let (entry, value) = NodeInviter { account, api_token, resets: on.state.token_resets() }.entry(id);
+    let (entry, value) = NodeInviter { account, api_token, resets: on.state.token_resets() }.to_entry(id);
     changes.push(Change::Enter { entry, value, expiry: on.now.wall.after(INVITATION_TTL), owner: None });
     Ok(())
 }
@@ -60,7 +60,7 @@ pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<
 pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedInvitation> {
     let list = |stored: NodeInvitation<'_>| {
         let (entry, statement) = (stored.entry, Statement::from_bytes(stored.statement)?);
-        let mut joined: Vec<NodeId> = state.roster.guests(entry.id).collect();
+        let mut joined: Vec<NodeId> = state.roster.invited_nodes(entry.id).collect();
         joined.sort_unstable();
         joined.dedup();
         let status = if stored.is_revoked {
@@ -103,12 +103,12 @@ impl Decision for RevokeNodeInvitation {
         let entry = EntryId::new(EntryKind::INVITATION, name.ok_or_else(unknown)?);
         let Some(stored) = state.node_invitation(entry.id) else {
             // The invitation may have been created on another node a moment ago.
-            return Err(EarlyExit::Missing(state.newer(DataKey::Entry(entry)), unknown()));
+            return Err(EarlyExit::Missing(state.newer_lookup(DataKey::Entry(entry)), unknown()));
         };
         if stored.is_revoked {
             return Ok(((), Vec::new()));
         }
-        if let Some(node) = state.roster.guest(entry.id) {
+        if let Some(node) = state.roster.invited_node(entry.id) {
             let name = state.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
             let problem = format!("node {name} has already joined with this invitation: to remove it, expel it");
             return Err(Refusal::invalid("invitation", problem).into());

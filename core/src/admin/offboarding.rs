@@ -15,7 +15,7 @@ use crate::time::Wall;
 pub const MAX_OFFBOARDINGS: usize = 10_000;
 /// A later time is a mistake, such as milliseconds instead of seconds.
 const MAX_NOTICE: Duration = Duration::from_secs(3653 * 24 * 3600);
-/// The most apps in a record. Others are listed for as long as their rules admit the user.
+/// The maximum number of apps in a record. Others are listed for as long as their rules admit the user.
 const MAX_RECORDED_APPS: usize = 128;
 
 /// Offboards a user now, which replaces a schedule. Repeating it keeps the first record.

@@ -28,7 +28,7 @@ impl SetPolicies {
     ///
     /// # Errors
     /// If a key is unknown, or its value is invalid.
-    pub fn result(&self, state: &View) -> Result<Policies, Refusal> {
+    pub fn resulting_policies(&self, state: &View) -> Result<Policies, Refusal> {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
         let mut policies = state.with_defaults(apply_patch("policies", &base, &self.values)?);
         let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
@@ -37,9 +37,9 @@ impl SetPolicies {
         Ok(policies)
     }
 
-    fn author(&self, on: &Context<'_>, policies: &Policies) -> Option<PolicyAuthor> {
+    fn policy_author(&self, on: &Context<'_>, policies: &Policies) -> Option<PolicyAuthor> {
         let (state, user) = (on.state, self.author.as_deref()?);
-        let is_newly_covered = policies.covers(state, user) && !state.requires_two_factors(user);
+        let is_newly_covered = policies.applies_to_user(state, user) && !state.requires_two_factors(user);
         let sub = state.user(user).filter(|_| is_newly_covered && !state.is_enrolled(user))?.sub;
         Some(PolicyAuthor { sub, until: on.now.wall.after(AUTHOR_GRACE), resets: state.known_resets(user, sub) })
     }
@@ -56,7 +56,7 @@ impl Decision for SetPolicies {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        let (Ok(policies), former) = (self.result(before), json!(before.cluster_policies())) else {
+        let (Ok(policies), former) = (self.resulting_policies(before), json!(before.cluster_policies())) else {
             return AuditDetails::new();
         };
         let Value::Object(values) = json!(policies) else { return AuditDetails::new() };
@@ -65,7 +65,7 @@ impl Decision for SetPolicies {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, ClusterPolicies::ID);
-        let (policies, former) = (self.result(state)?, state.cluster_policies());
+        let (policies, former) = (self.resulting_policies(state)?, state.cluster_policies());
         let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();
         if policies == former && stored.len() <= 1 && !state.has_conflict(ClusterPolicies::COLLECTION, id) {
             return Ok(((), Vec::new()));
@@ -87,7 +87,8 @@ impl Decision for SetPolicies {
             let earliest = stored.iter().filter_map(|stored| stored.since.get(&audience)).min().copied();
             (audience, earliest.unwrap_or(on.now.wall))
         };
-        let author = self.author(on, &policies).or_else(|| stored.iter().find_map(|stored| stored.author.clone()));
+        let author =
+            self.policy_author(on, &policies).or_else(|| stored.iter().find_map(|stored| stored.author.clone()));
         let value = ClusterPolicies { since: policies.audiences().map(since).collect(), policies, author };
         Ok(((), vec![Change::put(id, &value)?]))
     }

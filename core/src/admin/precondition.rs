@@ -29,10 +29,10 @@ impl EditTarget {
     /// A digest of the object's editable values, or `None` if it does not exist. It is equal on converged nodes, and
     /// does not depend on the value of any secret.
     pub fn revision(&self, state: &View) -> Option<String> {
-        Some(blake3::hash(self.values(state)?.to_string().as_bytes()).to_hex()[..32].to_owned())
+        Some(blake3::hash(self.editable_values(state)?.to_string().as_bytes()).to_hex()[..32].to_owned())
     }
 
-    fn values(&self, state: &View) -> Option<Value> {
+    fn editable_values(&self, state: &View) -> Option<Value> {
         Some(match self {
             EditTarget::App(id) => {
                 let client = state.get::<Client>(id)?;

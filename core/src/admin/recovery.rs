@@ -25,7 +25,7 @@ pub struct RecoveryReview {
 
 impl RecoveryReview {
     /// The administrators and providers of this state.
-    pub fn of(state: &View) -> RecoveryReview {
+    pub fn from_view(state: &View) -> RecoveryReview {
         let is_active = |name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
         let administrators = state.all::<Profile>("").map(|(name, _)| name).filter(|name| is_active(name));
         let providers = state.upstreams().chain(state.directory());
@@ -47,11 +47,11 @@ impl Decision for AcceptDatabase {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
-        if on.state.unconfirmed().is_none() {
+        if on.state.own_recovery_mark().is_none() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
             return Err(Refusal::invalid("database", problem).into());
         }
-        Ok((RecoveryReview::of(on.state), vec![Change::AcceptDatabase]))
+        Ok((RecoveryReview::from_view(on.state), vec![Change::AcceptDatabase]))
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) fn refuse_stale_no_op<T>(
 /// The state on which the requests of `cluster bootstrap` are authenticated. On a joining node it also contains the
 /// administrators of the users file; they are never stored or replicated. On any other node it is `state` itself.
 pub fn bootstrap_view(state: &View) -> Cow<'_, View> {
-    if state.unconfirmed() != Some(RecoveryMark::Joining) {
+    if state.own_recovery_mark() != Some(RecoveryMark::Joining) {
         return Cow::Borrowed(state);
     }
     let administrators = state.config.users.iter().filter(|user| user.groups.contains(state.admin_group()));
@@ -129,7 +129,7 @@ pub fn bootstrap_view(state: &View) -> Cow<'_, View> {
     for change in import_users(state, administrators, state.read.wall) {
         if let Change::Put(cell, value) = change {
             view.cells.write(author, cell.clone(), value, Hlc::LOWEST);
-            view.note_aliases(&cell);
+            view.update_user_name_index(&cell);
         }
     }
     Cow::Owned(view)

@@ -11,7 +11,9 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::clients::{check as check_client, fresh_secret, parse_profile, remove_shared_secret, store_shared_secret};
+use super::clients::{
+    fresh_secret, parse_profile, remove_shared_secret, store_shared_secret, validate_profile as check_client,
+};
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
@@ -127,9 +129,13 @@ impl Register {
         let claims = match validate_access_token(on, token, &self.proof) {
             Ok(accepted) => accepted.claims,
             Err(fault) => {
-                mutate!(RegistrationIgnoresUser, return Err(fault.stop(refused(), OAuthError::not_ready())), {
-                    crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
-                })
+                mutate!(
+                    RegistrationIgnoresUser,
+                    return Err(fault.into_early_exit(refused(), OAuthError::not_ready())),
+                    {
+                        crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
+                    }
+                )
             }
         };
         let scopes = claims.scope.unwrap_or_default();
@@ -170,7 +176,7 @@ impl Decision for Register {
 }
 
 impl ManageRegistration {
-    fn replace(
+    fn replace_registration(
         &self,
         on: &Context<'_>,
         stored: &Client,
@@ -213,7 +219,7 @@ impl Decision for ManageRegistration {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
         let bad_token = || invalid_token("the registration access token is not valid for this client");
-        let unknown = || EarlyExit::Missing(on.state.newer(DataKey::Client(self.id.clone())), bad_token());
+        let unknown = || EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(self.id.clone())), bad_token());
         let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));
         // An unknown client and a wrong token get the same error, as RFC 7592, section 2.1 requires.
         let (Some(client), Some(secrets)) = (client, secrets) else { return Err(unknown()) };
@@ -230,10 +236,10 @@ impl Decision for ManageRegistration {
                     Change::remove::<SharedSecrets>(&self.id),
                     Change::deny(status::CLIENTS, &self.id),
                 ];
-                changes.extend(super::logos::removal(on.state, &self.id));
+                changes.extend(super::logos::logo_removal(on.state, &self.id));
                 Ok((Value::Null, changes))
             }
-            RegistrationAction::Replace(document) => self.replace(on, client, secrets, document),
+            RegistrationAction::Replace(document) => self.replace_registration(on, client, secrets, document),
         }
     }
 }
@@ -284,7 +290,7 @@ fn is_supported(on: &Context<'_>, name: &str, value: &Value) -> bool {
         }
         "token_endpoint_auth_signing_alg" => FOREIGN_ALGORITHMS.contains(&text) || text == HS256,
         "request_object_signing_alg" => FOREIGN_ALGORITHMS.contains(&text),
-        "subject_type" => pairwise::TYPES.contains(&text),
+        "subject_type" => pairwise::SUBJECT_TYPES.contains(&text),
         "client_uri" | "logo_uri" | "policy_uri" | "tos_uri" => check_https_url("client_uri", text).is_ok(),
         _ => true,
     }
@@ -294,18 +300,18 @@ fn is_supported(on: &Context<'_>, name: &str, value: &Value) -> bool {
 /// 8.1).
 fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), EarlyExit<OAuthError>> {
     let Some(address) = &client.sector_identifier_uri else {
-        let is_pairwise = client.subject_type.as_deref() == Some(pairwise::TYPES[1]);
-        let is_unambiguous = !is_pairwise || pairwise::sector(client).is_some();
+        let is_pairwise = client.subject_type.as_deref() == Some(pairwise::SUBJECT_TYPES[1]);
+        let is_unambiguous = !is_pairwise || pairwise::client_sector(client).is_some();
         let problem = "sector_identifier_uri is required because redirect_uris contains more than one host";
         return if is_unambiguous { Ok(()) } else { Err(invalid_metadata(problem).into()) };
     };
-    let Some((text, _)) = on.known.fetched(address) else {
+    let Some((text, _)) = on.known.fetched_document(address) else {
         let source = UrlSource::SelfRegistered;
         return Err(EarlyExit::Work(Work::Fetch { address: address.clone(), max_age: Duration::ZERO, source }));
     };
     let listed: Vec<String> = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let Some(missing) = client.redirect_uris.iter().find(|uri| !listed.contains(uri)) else { return Ok(()) };
-    let near_miss = NearMiss::among(&listed, missing);
+    let near_miss = NearMiss::find_closest(&listed, missing);
     let problem = explained!("the list at sector_identifier_uri must include every redirect URI", near_miss);
     Err(invalid_metadata(problem).into())
 }

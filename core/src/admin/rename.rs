@@ -5,7 +5,9 @@ use serde_json::json;
 
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::name::normalize_name;
-use crate::state::{Alias, AliasOwner, Capability, Claimant, Group, MAX_ALIASES, NameFault, Namespace, Sub, View};
+use crate::state::{
+    Alias, AliasOwner, Capability, Group, MAX_ALIASES, NameClaimError, NameClaimant, Namespace, Sub, View,
+};
 
 /// Changes the name under which a user is shown and signs in. Former names keep working.
 #[derive(Debug)]
@@ -36,13 +38,13 @@ impl Decision for RenameUser {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        let claimed = before.claim_name(Namespace::Users, &self.name, Claimant::Rename(&self.user));
+        let claimed = before.claim_name(Namespace::Users, &self.name, NameClaimant::Rename(&self.user));
         let name = match claimed {
-            Ok(name) | Err(NameFault::Taken(_, name)) => name,
-            Err(NameFault::Collision(_)) => normalize_name(&self.name),
-            Err(NameFault::Invalid(_)) => String::new(),
+            Ok(name) | Err(NameClaimError::Taken(_, name)) => name,
+            Err(NameClaimError::Collision(_)) => normalize_name(&self.name),
+            Err(NameClaimError::Invalid(_)) => String::new(),
         };
-        details(before.user_name(&self.user), &name)
+        rename_details(before.user_name(&self.user), &name)
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
@@ -63,7 +65,7 @@ impl Decision for RenameGroup {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        details(before.group_name(&self.group), &self.name)
+        rename_details(before.group_name(&self.group), &self.name)
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
@@ -75,12 +77,12 @@ impl Decision for RenameGroup {
 
 /// Makes a free name the current one, and releases the owner's aliases that are in conflict with other names.
 fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, typed: &str) -> DecisionResult {
-    let name = on.state.claim_name(namespace, typed, Claimant::Rename(key)).map_err(Refusal::from)?;
+    let name = on.state.claim_name(namespace, typed, NameClaimant::Rename(key)).map_err(Refusal::from)?;
     let known = on.state.aliases_of(namespace, key);
     let number = known.iter().map(|alias| alias.number).max().unwrap_or_default().saturating_add(1);
     let (kept, released): (Vec<&Alias>, Vec<&Alias>) =
-        known.into_iter().partition(|alias| on.state.finds(namespace, alias, key));
-    let released = released.into_iter().flat_map(|alias| namespace.cells(key, &alias.name));
+        known.into_iter().partition(|alias| on.state.alias_resolves(namespace, alias, key));
+    let released = released.into_iter().flat_map(|alias| namespace.alias_cell_ids(key, &alias.name));
     let mut changes: Vec<Change> = released.map(Change::Remove).collect();
     if on.state.current_name(namespace, key) == name {
         return Ok(((), changes));
@@ -92,7 +94,7 @@ fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, t
         let problem = format!("a user or group can have at most {MAX_ALIASES} new names: reuse a former name");
         return Err(Refusal::invalid("name", problem).into());
     }
-    let [of_alias, of_owner] = namespace.cells(key, &name);
+    let [of_alias, of_owner] = namespace.alias_cell_ids(key, &name);
     changes.retain(|change| change.cell().is_none_or(|cell| *cell != of_alias && *cell != of_owner));
     changes.push(Change::put(of_alias.id, &Alias { name, sub, number, renamed: on.now.wall })?);
     changes.push(Change::put(of_owner.id, &AliasOwner {})?);
@@ -119,6 +121,6 @@ pub(super) fn stored_group<'a>(state: &View, typed: &str, mut stored: impl Itera
     if stored.any(|name| name == typed) { typed } else { state.group_key(typed) }.to_owned()
 }
 
-fn details(former: &str, name: &str) -> AuditDetails {
-    [("former_name".to_owned(), json!(former)), ("name".to_owned(), json!(name))].into_iter().collect()
+fn rename_details(previous: &str, name: &str) -> AuditDetails {
+    [("former_name".to_owned(), json!(previous)), ("name".to_owned(), json!(name))].into_iter().collect()
 }

@@ -15,7 +15,7 @@ pub struct SetRoleGroups {
 }
 
 impl SetRoleGroups {
-    fn keys<'a>(&'a self, state: &'a View) -> [&'a str; 2] {
+    fn group_keys<'a>(&'a self, state: &'a View) -> [&'a str; 2] {
         [(&self.admin_group, state.admin_group()), (&self.helper_group, state.helper_group())]
             .map(|(name, current)| name.as_deref().map_or(current, |name| state.group_key(name)))
     }
@@ -28,16 +28,16 @@ impl Decision for SetRoleGroups {
     const NAME: &'static str = "set_role_groups";
 
     fn details(&self, before: &View) -> AuditDetails {
-        let fields = ["admin_group", "helper_group"].into_iter().zip(self.keys(before));
+        let fields = ["admin_group", "helper_group"].into_iter().zip(self.group_keys(before));
         fields.map(|(field, key)| (field.to_owned(), json!(key))).collect()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let (state, [admin, helper]) = (on.state, self.keys(on.state));
+        let (state, [admin, helper]) = (on.state, self.group_keys(on.state));
         let differs = |role: usize| {
             let key = [admin, helper][role];
             key != [state.admin_group(), state.helper_group()][role]
-                || state.stored_role_groups().any(|stored| stored.keys()[role] != key)
+                || state.stored_role_groups().any(|stored| stored.group_keys()[role] != key)
         };
         if state.role_revision(0).is_some() && !differs(0) && !differs(1) {
             return Ok(((), Vec::new()));
@@ -50,7 +50,7 @@ impl Decision for SetRoleGroups {
             );
             return Err(Refusal::invalid("nodes", problem).into());
         }
-        check(state, admin, helper)?;
+        check_role_groups(state, admin, helper)?;
         let next = |role| state.role_revision(role).unwrap_or_default().saturating_add(u32::from(differs(role)));
         let revisions = Some([0, 1].map(next));
         let groups = RoleGroups {
@@ -63,7 +63,7 @@ impl Decision for SetRoleGroups {
     }
 }
 
-fn check(state: &View, admin: &str, helper: &str) -> Result<(), Refusal> {
+fn check_role_groups(state: &View, admin: &str, helper: &str) -> Result<(), Refusal> {
     let is_missing =
         |group: &&str| !group.is_empty() && !state.confers_role(group) && state.get::<Group>(group).is_none();
     if let Some(group) = [admin, helper].into_iter().find(is_missing) {

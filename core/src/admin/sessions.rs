@@ -89,7 +89,10 @@ impl Decision for EndListedSession {
             None if on.state.entries.contains(&entry) => Ok(((), Vec::new())),
             None => {
                 let id = format!("{:032x}", u128::from_be_bytes(self.sid));
-                Err(EarlyExit::Missing(on.state.newer(DataKey::Entry(entry)), Refusal::not_found("session", id)))
+                Err(EarlyExit::Missing(
+                    on.state.newer_lookup(DataKey::Entry(entry)),
+                    Refusal::not_found("session", id),
+                ))
             }
         }
     }

@@ -145,8 +145,8 @@ impl SectionUpdate {
     fn check_restrictions(&self, state: &View) -> Result<(), Refusal> {
         let SectionName::General(section) = self.section else { return Ok(()) };
         let is_new = section.keys().any(|key| {
-            key.restriction(Some(&self.settings))
-                .is_some_and(|new| Some(new) != key.restriction(self.based_on.as_ref()))
+            key.restrictive_value(Some(&self.settings))
+                .is_some_and(|new| Some(new) != key.restrictive_value(self.based_on.as_ref()))
         });
         let older = Vec::from_iter(state.members_without(Capability::GENERAL_SETTINGS)).join(", ");
         if !is_new || older.is_empty() {

@@ -75,7 +75,7 @@ impl UserStatus {
         let applies = match self {
             UserStatus::Active | UserStatus::Disabled => true,
             UserStatus::NotSetUp => !view.has_sign_in_method(name),
-            UserStatus::Invited => PendingInvitation::of(view, name, now).is_some(),
+            UserStatus::Invited => PendingInvitation::for_user(view, name, now).is_some(),
             UserStatus::NoSecondFactor => !view.signs_in_with_two_factors(name),
             UserStatus::Inactive(days) => {
                 let latest = view.last_recorded_sign_in(name).max(view.written(Sub::COLLECTION, name));

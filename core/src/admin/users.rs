@@ -13,8 +13,8 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, Work};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, Claimant, CollectionValue, Credential, EmailChange, Enrolments, FactorResets,
-    FormerSubjects, Group, ImportedPassword, Membership, Namespace, OffboardingRecord, OffboardingSchedule, Profile,
+    AppPassword, CellId, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
+    ImportedPassword, Membership, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule, Profile,
     SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
 };
 use crate::time::Wall;
@@ -88,20 +88,21 @@ impl Decision for AddUser {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
-        self.add(on, Claimant::Administrator)
+        self.add_user(on, NameClaimant::Administrator)
     }
 }
 
 impl AddUser {
     /// Adds the user, whose names were chosen by this claimant.
-    pub(super) fn add(&self, on: &Context<'_>, by: Claimant<'_>) -> DecisionResult<Sub> {
+    pub(super) fn add_user(&self, on: &Context<'_>, by: NameClaimant<'_>) -> DecisionResult<Sub> {
         let login_name = on.state.claim_name(Namespace::Users, &self.name, by).map_err(Refusal::from)?;
         let mut profile = patch_profile(&Profile::default(), &self.profile)?;
         let hash = hash_password(self.password.as_ref(), &login_name, &profile, on)?;
         let display = name::display_form(&self.name);
         profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
-        profile.chosen_name = profile.name.clone().filter(|_| by == Claimant::Visitor);
-        let sub = mutate!(SubFromName, Sub::random(*on.crypto.bytes::<16>()), { Sub::of_file("", &login_name) });
+        profile.chosen_name = profile.name.clone().filter(|_| by == NameClaimant::Visitor);
+        let sub =
+            mutate!(SubFromName, Sub::random(*on.crypto.bytes::<16>()), { Sub::for_file_user("", &login_name) });
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
         for group in &self.groups {
             on.state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
@@ -132,7 +133,7 @@ impl Decision for EditUser {
             changes.extend(Change::revoke(Revocation::Mailbox(&self.name), on.state));
         }
         if let Some(password) =
-            hash_password(unless_current(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
+            hash_password(password_if_changed(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
         {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
@@ -145,7 +146,7 @@ impl Decision for EditUser {
 
 impl UpdateUser {
     /// The groups that the user joins, and those that the user leaves.
-    fn difference<'a>(&'a self, state: &'a View) -> [Vec<&'a str>; 2] {
+    fn membership_diff<'a>(&'a self, state: &'a View) -> [Vec<&'a str>; 2] {
         let Some(groups) = &self.groups else { return Default::default() };
         let current: BTreeSet<&str> = state.groups_of(&self.edit.name).collect();
         let wanted: BTreeSet<&str> = groups.iter().map(String::as_str).collect();
@@ -164,21 +165,23 @@ impl Decision for UpdateUser {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        let lists = ["groups_added", "groups_removed"].into_iter().zip(self.difference(before));
+        let lists = ["groups_added", "groups_removed"].into_iter().zip(self.membership_diff(before));
         lists.filter(|(_, groups)| !groups.is_empty()).map(|(key, groups)| (key.to_owned(), json!(groups))).collect()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let ((), mut changes) = self.edit.judge(on)?;
-        for (groups, belongs) in self.difference(on.state).into_iter().zip([true, false]) {
+        for (groups, belongs) in self.membership_diff(on.state).into_iter().zip([true, false]) {
             for group in groups {
                 let membership = SetMembership { user: self.edit.name.clone(), group: group.to_owned(), belongs };
                 changes.extend(membership.judge(on)?.1);
             }
         }
         // Each membership was decided on the same record, so the last one would replace the others' acceptance.
-        let [joined, _] = self.difference(on.state);
-        joined.into_iter().for_each(|group| exposure::accept(on.state, &self.edit.name, group, &mut changes));
+        let [joined, _] = self.membership_diff(on.state);
+        joined
+            .into_iter()
+            .for_each(|group| exposure::record_acceptance(on.state, &self.edit.name, group, &mut changes));
         Ok(((), changes))
     }
 }
@@ -251,7 +254,7 @@ impl Decision for DeleteUser {
         if user.profile.protected == Some(true) {
             return Err(Refusal::Protected { what: "user", name: self.name.clone() }.into());
         }
-        let prefix = Membership::prefix(&self.name);
+        let prefix = Membership::id_prefix(&self.name);
         let memberships = on.state.ids(Membership::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
         let mut changes: Vec<Change> = memberships.map(|id| Change::remove::<Membership>(id)).collect();
         changes.extend(on.state.factor_cells(&self.name).into_iter().map(Change::Remove));
@@ -263,7 +266,8 @@ impl Decision for DeleteUser {
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
         let accounts = on.state.listed_accounts(&self.name).into_iter();
-        changes.extend(accounts.map(|account| Change::Remove(UpstreamIdentity::listing(&self.name, &account))));
+        changes
+            .extend(accounts.map(|account| Change::Remove(UpstreamIdentity::listing_cell_id(&self.name, &account))));
         changes.extend([
             Change::remove::<Profile>(&self.name),
             Change::remove::<Sub>(&self.name),
@@ -306,23 +310,23 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
             let mut changes = vec![Change::put(user.name.as_str(), &origin)?];
-            if state.claim_name(Namespace::Users, &user.name, Claimant::UsersFile).is_err() {
+            if state.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile).is_err() {
                 return Ok(changes);
             }
             let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
-            let sub = Sub::of_file(&state.config.cluster, &user.name);
+            let sub = Sub::for_file_user(&state.config.cluster, &user.name);
             changes.extend(new_user_changes(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
             for group in &user.groups {
                 check_name("group", group)?;
                 let group = state.group_key(group);
                 let is_missing = state.get::<Group>(group).is_none();
-                if is_missing && state.claim_name(Namespace::Groups, group, Claimant::UsersFile).is_err() {
+                if is_missing && state.claim_name(Namespace::Groups, group, NameClaimant::UsersFile).is_err() {
                     continue;
                 }
                 if is_missing && groups.insert(group.to_owned()) {
                     let protected = (group == state.admin_group()).then_some(true);
                     changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
-                    changes.extend(Change::clear_former_groups(state, &[group]));
+                    changes.extend(Change::clear_previous_groups(state, &[group]));
                 }
                 changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
             }
@@ -375,7 +379,7 @@ fn new_user_changes(
 
 /// The password, unless the user already has it. While concurrent passwords conflict, every password counts as new,
 /// because only a write resolves the conflict.
-fn unless_current<'a>(
+fn password_if_changed<'a>(
     password: Option<&'a Password>,
     user: &str,
     on: &Context<'_>,
@@ -391,7 +395,7 @@ fn unless_current<'a>(
         (Some(Password::Hash(hash)), Some(current)) => hash == current,
         (Some(Password::Plain(password)), Some(current)) if !is_truncated(current, password) => {
             let verify = || Work::VerifyPassword { password: password.clone(), hash: current.to_owned() };
-            on.known.verified(current).ok_or_else(|| EarlyExit::Work(verify()))?
+            on.known.password_matches(current).ok_or_else(|| EarlyExit::Work(verify()))?
         }
         _ => false,
     };
@@ -411,7 +415,7 @@ fn hash_password(
     match password {
         None => Ok(None),
         Some(Password::Hash(hash)) => Ok(Some(hash.clone())),
-        Some(Password::Plain(password)) => match on.known.hashed() {
+        Some(Password::Plain(password)) => match on.known.new_password_hash() {
             Some(hash) => Ok(Some(hash.to_owned())),
             None => Err(EarlyExit::Work(Work::HashPassword { password: password.clone() })),
         },

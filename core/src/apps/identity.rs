@@ -22,7 +22,7 @@ pub struct AppIdentity<'a> {
 
 impl<'a> AppIdentity<'a> {
     /// The identity of the user with this key; `None` if the user does not exist.
-    pub fn of(view: &'a View, client: &Client, user: &'a str) -> Option<AppIdentity<'a>> {
+    pub fn for_user(view: &'a View, client: &Client, user: &'a str) -> Option<AppIdentity<'a>> {
         let found = view.user(user)?;
         let name = view.name_for_app(Some(client), Namespace::Users, user);
         Some(AppIdentity {

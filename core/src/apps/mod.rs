@@ -31,7 +31,7 @@ pub fn protocol_fields(protocol: AppProtocol) -> &'static [&'static str] {
 ///
 /// The caller has checked that the app has one protocol, that it is the protocol of `known`, that no field of another
 /// protocol is set, and that every member implements it. The caller also creates the secret, if the protocol has one.
-pub(crate) fn prepare(
+pub(crate) fn prepare_app(
     on: &Context<'_>,
     id: &str,
     client: Client,
@@ -39,20 +39,20 @@ pub(crate) fn prepare(
 ) -> Result<(Client, Vec<Change>), Refusal> {
     match client.protocol() {
         AppProtocol::OpenId => Ok((client, Vec::new())),
-        AppProtocol::ForwardAuth => forward_auth::prepare(on, id, client, known),
-        AppProtocol::Ldap => ldap::prepare(on, id, client, known),
-        AppProtocol::Saml => saml::prepare(on, id, client, known),
-        AppProtocol::Mcp => mcp::prepare(on, id, client, known),
+        AppProtocol::ForwardAuth => forward_auth::prepare_app(on, id, client, known),
+        AppProtocol::Ldap => ldap::prepare_app(on, id, client, known),
+        AppProtocol::Saml => saml::prepare_app(on, id, client, known),
+        AppProtocol::Mcp => mcp::prepare_app(on, id, client, known),
     }
 }
 
 /// The further changes when an app is deleted.
-pub(crate) fn removal(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
+pub(crate) fn deletion_changes(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
     match client.protocol() {
         AppProtocol::OpenId => Vec::new(),
-        AppProtocol::ForwardAuth => forward_auth::removal(on, id, client),
-        AppProtocol::Ldap => ldap::removal(on, id, client),
-        AppProtocol::Saml => saml::removal(on, id, client),
-        AppProtocol::Mcp => mcp::removal(on, id, client),
+        AppProtocol::ForwardAuth => forward_auth::deletion_changes(on, id, client),
+        AppProtocol::Ldap => ldap::deletion_changes(on, id, client),
+        AppProtocol::Saml => saml::deletion_changes(on, id, client),
+        AppProtocol::Mcp => mcp::deletion_changes(on, id, client),
     }
 }

@@ -67,7 +67,7 @@ impl Policies {
     pub const GRACE_DAYS: RangeInclusive<u32> = 0..=365;
     /// The valid values of `min_password_length`.
     pub const PASSWORD_LENGTHS: RangeInclusive<u32> = 12..=128;
-    /// The most groups in `two_factor_groups`.
+    /// The maximum number of groups in `two_factor_groups`.
     pub const MAX_GROUPS: usize = 64;
 
     /// The policies that tighten no others.

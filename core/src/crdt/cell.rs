@@ -80,8 +80,8 @@ impl<V: Clone> Cell<V> {
     }
 
     /// The cell after one more local op, which replaces all siblings. `before` is `None` if the key had no cell.
-    pub(super) fn after(before: Option<&Cell<V>>, op: Op<V>) -> Cell<V> {
-        let mut ops: Vec<Op<V>> = before.map_or(&[][..], |cell| &cell.ops).iter().map(Op::superseded).collect();
+    pub(super) fn with_local_op(before: Option<&Cell<V>>, op: Op<V>) -> Cell<V> {
+        let mut ops: Vec<Op<V>> = before.map_or(&[][..], |cell| &cell.ops).iter().map(Op::to_superseded).collect();
         match ops.binary_search_by_key(&op.dot.replica, |other| other.dot.replica) {
             Ok(at) => ops[at] = op,
             Err(at) => ops.insert(at, op),
@@ -118,7 +118,7 @@ impl<V: Clone> Cell<V> {
                     if b.value.is_some() {
                         a.clone()
                     } else {
-                        a.superseded()
+                        a.to_superseded()
                     }
                 }
                 (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => {
@@ -132,13 +132,13 @@ impl<V: Clone> Cell<V> {
         let merged = Cell { ops: ops.into() };
         mutate!(LastWriterWins, {
             let last = latest(merged.siblings(), Wall(u64::MAX)).map(|sibling| sibling.dot);
-            return merged.without(|dot| Some(dot) != last).unwrap_or(merged);
+            return merged.without_siblings(|dot| Some(dot) != last).unwrap_or(merged);
         });
         merged
     }
 
     /// This cell without the siblings that `gone` selects, or `None` if it selects none.
-    pub(super) fn without(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
+    pub(super) fn without_siblings(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
         self.siblings()
             .any(|sibling| gone(sibling.dot))
             .then(|| Cell { ops: self.ops.iter().map(|op| op.superseded_if(gone(op.dot))).collect() })
@@ -178,7 +178,7 @@ impl<V> Cell<V> {
     }
 
     /// The greatest timestamp of any op on this key.
-    pub fn touched(&self) -> Hlc {
+    pub fn last_modified(&self) -> Hlc {
         self.ops.iter().map(|op| op.hlc).max().unwrap_or_default()
     }
 
@@ -196,11 +196,11 @@ impl<V> Cell<V> {
 }
 
 impl<V: Clone> Op<V> {
-    fn superseded(&self) -> Op<V> {
+    fn to_superseded(&self) -> Op<V> {
         Op { dot: self.dot, hlc: self.hlc, value: None }
     }
 
     fn superseded_if(&self, gone: bool) -> Op<V> {
-        if gone { self.superseded() } else { self.clone() }
+        if gone { self.to_superseded() } else { self.clone() }
     }
 }

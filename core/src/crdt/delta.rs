@@ -14,16 +14,16 @@ use crate::mutants::{Mutant, enforce};
 /// A delta for one peer, cut from one view of the store. The cut keeps that view, so it can produce its parts, also
 /// repeatedly, while the store changes. Cloning is O(1) except for the list of changed keys.
 #[derive(Clone)]
-pub struct Cut<K: Ord + Clone, V: Clone> {
+pub struct DeltaCut<K: Ord + Clone, V: Clone> {
     view: DottedStore<K, V>,
-    selection: Selection<K>,
+    selection: CutKeys<K>,
     base: VersionVector,
     /// The last key of each part produced so far; `None` for the part that ends the cut.
     part_ends: Vec<Option<K>>,
 }
 
 #[derive(Clone)]
-enum Selection<K> {
+enum CutKeys<K> {
     /// These cells, sorted by key: the peer's vector does not cover their contexts.
     Listed(Vec<K>),
     /// Every cell (a full sync). The peer has not seen some removals whose cells were dropped here since, so the
@@ -68,11 +68,11 @@ pub struct Changes<K> {
     pub advanced: bool,
 }
 
-impl<K: Ord + Clone, V: Clone> Cut<K, V> {
-    pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> Cut<K, V> {
+impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
+    pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> DeltaCut<K, V> {
         let is_incremental = enforce(Mutant::NoFullSync, peer.covers(view.floor()));
-        let selection = if is_incremental { Selection::Listed(view.uncovered(peer)) } else { Selection::Everything };
-        Cut { view, selection, base: peer.clone(), part_ends: Vec::new() }
+        let selection = if is_incremental { CutKeys::Listed(view.uncovered_keys(peer)) } else { CutKeys::Everything };
+        DeltaCut { view, selection, base: peer.clone(), part_ends: Vec::new() }
     }
 
     /// The peer's vector that this delta was cut for. The cut leaves out every op that this vector covers. A receiver
@@ -93,7 +93,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
 
     /// Returns true for a full sync: the peer lacks removals whose cells were dropped, and therefore gets every cell.
     pub fn is_full(&self) -> bool {
-        matches!(self.selection, Selection::Everything)
+        matches!(self.selection, CutKeys::Everything)
     }
 
     /// Returns true if the peer already has everything in the view.
@@ -104,8 +104,8 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     /// The number of cells in all parts together.
     pub fn cell_count(&self) -> usize {
         match &self.selection {
-            Selection::Listed(keys) => keys.len(),
-            Selection::Everything => self.view.len(),
+            CutKeys::Listed(keys) => keys.len(),
+            CutKeys::Everything => self.view.len(),
         }
     }
 
@@ -124,7 +124,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         let mut cells: Vec<(K, Cell<V>)> = Vec::new();
         let mut bytes = 0;
         let mut last = true;
-        for (key, cell) in self.after(self.part_ends.last().and_then(Option::as_ref)) {
+        for (key, cell) in self.cells_after(self.part_ends.last().and_then(Option::as_ref)) {
             bytes += size(key, cell);
             if !cells.is_empty() && (cells.len() >= max_cells || bytes > max_bytes) {
                 last = false;
@@ -142,7 +142,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
         let end = self.part_ends.get(index)?.as_ref();
         let start = index.checked_sub(1).and_then(|before| self.part_ends[before].as_ref());
         let cells = self
-            .after(start)
+            .cells_after(start)
             .take_while(|(key, _)| end.is_none_or(|end| *key <= end))
             .map(|(key, cell)| (key.clone(), cell.clone()))
             .collect();
@@ -150,7 +150,7 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     }
 
     /// The number of parts produced so far.
-    pub fn produced(&self) -> usize {
+    pub fn parts_produced(&self) -> usize {
         self.part_ends.len()
     }
 
@@ -162,20 +162,20 @@ impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     /// The whole cut as one delta, without parts.
     pub fn delta(&self) -> Delta<K, V> {
         Delta {
-            cells: self.after(None).map(|(key, cell)| (key.clone(), cell.clone())).collect(),
+            cells: self.cells_after(None).map(|(key, cell)| (key.clone(), cell.clone())).collect(),
             vector: self.vector().clone(),
             floor: self.floor().clone(),
             full: self.is_full(),
         }
     }
 
-    fn after<'a>(&'a self, start: Option<&'a K>) -> Box<dyn Iterator<Item = (&'a K, &'a Cell<V>)> + 'a> {
+    fn cells_after<'a>(&'a self, start: Option<&'a K>) -> Box<dyn Iterator<Item = (&'a K, &'a Cell<V>)> + 'a> {
         match &self.selection {
-            Selection::Listed(keys) => {
+            CutKeys::Listed(keys) => {
                 let from = start.map_or(0, |start| keys.partition_point(|key| key <= start));
                 Box::new(keys[from..].iter().filter_map(|key| Some((key, self.view.get(key)?))))
             }
-            Selection::Everything => {
+            CutKeys::Everything => {
                 let from = start.map_or(Bound::Unbounded, Bound::Excluded);
                 Box::new(self.view.range::<K>((from, Bound::Unbounded)))
             }
@@ -236,7 +236,7 @@ impl<K> Changes<K> {
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// Cuts the delta for a peer with the vector `peer`. The cost depends on the number of changes since, not on the
     /// size of the store.
-    pub fn cut(&self, peer: &VersionVector) -> Cut<K, V> {
-        Cut::new(self.clone(), peer)
+    pub fn cut_delta(&self, peer: &VersionVector) -> DeltaCut<K, V> {
+        DeltaCut::new(self.clone(), peer)
     }
 }

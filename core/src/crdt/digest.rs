@@ -38,13 +38,13 @@ impl Digest {
 
 /// An intermediate digest, which items can be added to and subtracted from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Sum(u128);
+pub(super) struct HashSum(u128);
 
 /// One sum for each bucket, chosen by the hash of the key, and the sum of all buckets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Buckets {
-    sums: Arc<[Sum; BUCKETS]>,
-    root: Sum,
+pub(super) struct BucketSums {
+    sums: Arc<[HashSum; BUCKETS]>,
+    root: HashSum,
 }
 
 /// The hash of one key, computed once for all of its siblings.
@@ -63,12 +63,12 @@ impl fmt::Debug for Digest {
     }
 }
 
-impl Sum {
-    pub(super) fn add(&mut self, other: Sum) {
+impl HashSum {
+    pub(super) fn add(&mut self, other: HashSum) {
         self.0 = self.0.wrapping_add(other.0);
     }
 
-    pub(super) fn subtract(&mut self, other: Sum) {
+    pub(super) fn subtract(&mut self, other: HashSum) {
         self.0 = self.0.wrapping_sub(other.0);
     }
 
@@ -77,19 +77,19 @@ impl Sum {
     }
 
     /// The hash of an item and a number.
-    pub(super) fn of(item: &impl Fingerprint, number: u64) -> Sum {
+    pub(super) fn hash_item(item: &impl Fingerprint, number: u64) -> HashSum {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&number.to_be_bytes());
         item.fingerprint(&mut |bytes| {
             hasher.update(bytes);
         });
-        Sum::from_hash(&hasher)
+        HashSum::from_hash(&hasher)
     }
 
-    fn from_hash(hasher: &blake3::Hasher) -> Sum {
+    fn from_hash(hasher: &blake3::Hasher) -> HashSum {
         let mut bytes = [0; 16];
         hasher.finalize_xof().fill(&mut bytes);
-        Sum(u128::from_be_bytes(bytes))
+        HashSum(u128::from_be_bytes(bytes))
     }
 }
 
@@ -97,7 +97,7 @@ impl Sum {
 const HEAD_BYTES: usize = 32 + 16 + 3 * 8;
 
 impl KeyHash {
-    pub(super) fn of(key: &impl Fingerprint) -> KeyHash {
+    pub(super) fn new(key: &impl Fingerprint) -> KeyHash {
         let mut hasher = blake3::Hasher::new();
         key.fingerprint(&mut |bytes| {
             hasher.update(bytes);
@@ -107,7 +107,7 @@ impl KeyHash {
 
     /// The hash of one live sibling of this key. All fields before the value have a fixed width, so that no two
     /// siblings feed the same bytes.
-    pub(super) fn sibling<V: Fingerprint>(&self, sibling: Sibling<&V>) -> Sum {
+    pub(super) fn hash_sibling<V: Fingerprint>(&self, sibling: Sibling<&V>) -> HashSum {
         let Sibling { dot, hlc, value } = sibling;
         let mut head = [0; HEAD_BYTES];
         head[..32].copy_from_slice(&self.0);
@@ -116,32 +116,32 @@ impl KeyHash {
             head[48 + 8 * index..][..8].copy_from_slice(&number.to_be_bytes());
         }
         let mut hasher = blake3::Hasher::new();
-        mutate!(DigestOfKeysAlone, { return Sum::from_hash(hasher.update(&self.0)) });
+        mutate!(DigestOfKeysAlone, { return HashSum::from_hash(hasher.update(&self.0)) });
         hasher.update(&head);
         value.fingerprint(&mut |bytes| {
             hasher.update(bytes);
         });
-        Sum::from_hash(&hasher)
+        HashSum::from_hash(&hasher)
     }
 }
 
-impl Buckets {
-    pub(super) fn add(&mut self, key: &KeyHash, sibling: Sum) {
+impl BucketSums {
+    pub(super) fn add(&mut self, key: &KeyHash, sibling: HashSum) {
         self.bucket_mut(key).add(sibling);
         self.root.add(sibling);
     }
 
-    pub(super) fn subtract(&mut self, key: &KeyHash, sibling: Sum) {
+    pub(super) fn subtract(&mut self, key: &KeyHash, sibling: HashSum) {
         self.bucket_mut(key).subtract(sibling);
         self.root.subtract(sibling);
     }
 
-    fn bucket_mut(&mut self, key: &KeyHash) -> &mut Sum {
+    fn bucket_mut(&mut self, key: &KeyHash) -> &mut HashSum {
         &mut Arc::make_mut(&mut self.sums)[usize::from(key.0[0])]
     }
 
     pub(super) fn digests(&self) -> [Digest; BUCKETS] {
-        self.sums.map(Sum::digest)
+        self.sums.map(HashSum::digest)
     }
 
     pub(super) fn root(&self) -> Digest {
@@ -149,8 +149,8 @@ impl Buckets {
     }
 }
 
-impl Default for Buckets {
+impl Default for BucketSums {
     fn default() -> Self {
-        Buckets { sums: Arc::new([Sum::default(); BUCKETS]), root: Sum::default() }
+        BucketSums { sums: Arc::new([HashSum::default(); BUCKETS]), root: HashSum::default() }
     }
 }

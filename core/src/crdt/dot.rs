@@ -125,11 +125,11 @@ impl ReplicaId {
 
 /// Writes the 32 hex digits of an id in a single call.
 pub(crate) fn write_hex(id: &[u8; 16], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    f.write_str(std::str::from_utf8(&hex_of(id)).expect("hex digits are text"))
+    f.write_str(std::str::from_utf8(&to_hex(id)).expect("hex digits are text"))
 }
 
 /// The 32 hex digits of an id.
-pub(crate) fn hex_of(id: &[u8; 16]) -> [u8; 32] {
+pub(crate) fn to_hex(id: &[u8; 16]) -> [u8; 32] {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = [0; 32];
     for (pair, byte) in text.chunks_exact_mut(2).zip(id) {

@@ -7,17 +7,18 @@ use std::collections::BTreeMap;
 
 use imbl::{OrdMap, OrdSet};
 
-use super::digest::{Digest, Fingerprint, Sum};
+use super::digest::{Digest, Fingerprint, HashSum};
 use crate::mutants::mutate;
 use crate::time::Wall;
 
 /// The width of an epoch, the span by which two replicas compare their entries: ten minutes.
 pub const EPOCH_MS: u64 = 600_000;
-/// The most arrivals (added or changed entries) that are remembered; older ones are found by comparing epochs.
+/// The maximum number of arrivals (added or changed entries) that are logged; older ones are found by comparing
+/// epochs.
 pub const MAX_ARRIVALS: usize = 65_536;
-/// The most arrivals that one call returns.
+/// The maximum number of arrivals that one call returns.
 pub const MAX_ARRIVALS_AT_ONCE: usize = 1024;
-/// The most bytes of arrivals that one call returns. The last entry may exceed it.
+/// The maximum size in bytes of the arrivals that one call returns. The last entry may exceed it.
 pub const MAX_ARRIVAL_BYTES: usize = 128 << 10;
 
 /// The key of an entry, which also defines how its values are joined.
@@ -44,7 +45,7 @@ pub type Span = (u8, Epoch);
 
 /// A reader's position in a replica's log of arrivals. It is valid only for one incarnation of that replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Cursor(pub u64);
+pub struct ArrivalCursor(pub u64);
 
 /// A map from keys to values with an expiry time. Cloning is O(1).
 ///
@@ -62,12 +63,12 @@ pub struct ExpiringMap<T: Entry> {
 #[derive(Clone, Debug)]
 struct Bucket<T: Ord> {
     items: OrdSet<(Wall, T)>,
-    sum: Sum,
+    sum: HashSum,
 }
 
 impl<T: Ord> Default for Bucket<T> {
     fn default() -> Self {
-        Bucket { items: OrdSet::new(), sum: Sum::default() }
+        Bucket { items: OrdSet::new(), sum: HashSum::default() }
     }
 }
 
@@ -83,7 +84,7 @@ impl<T: Entry> Fingerprint for KeyValue<'_, T> {
 
 impl Epoch {
     /// The epoch of an expiry.
-    pub fn of(expiry: Wall) -> Epoch {
+    pub fn containing(expiry: Wall) -> Epoch {
         Epoch(expiry.0 / EPOCH_MS)
     }
 
@@ -108,7 +109,7 @@ impl<T: Entry> ExpiringMap<T> {
     /// Adds an entry, or joins it with the stored one and keeps the later expiry. Returns whether anything changed.
     /// An entry that expires at or before the purge mark is ignored.
     pub fn insert(&mut self, expiry: Wall, key: T, value: T::Value) -> bool {
-        if self.is_expired_for_ever(expiry) {
+        if self.is_permanently_expired(expiry) {
             return false;
         }
         let (expiry, value) = match self.entries.get(&key) {
@@ -122,8 +123,8 @@ impl<T: Entry> ExpiringMap<T> {
             }
             None => (expiry, value),
         };
-        let bucket = self.epochs.entry((key.kind(), Epoch::of(expiry))).or_default();
-        bucket.sum.add(Sum::of(&KeyValue(&key, &value), expiry.0));
+        let bucket = self.epochs.entry((key.kind(), Epoch::containing(expiry))).or_default();
+        bucket.sum.add(HashSum::hash_item(&KeyValue(&key, &value), expiry.0));
         bucket.items.insert((expiry, key.clone()));
         self.entries.insert(key.clone(), (expiry, value));
         self.arrivals.insert(self.next_arrival, key);
@@ -142,7 +143,7 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     /// Whether the map contains the entry. Callers that know the expiry must also check
-    /// [`is_expired_for_ever`](Self::is_expired_for_ever).
+    /// [`is_permanently_expired`](Self::is_permanently_expired).
     pub fn contains(&self, key: &T) -> bool {
         self.entries.contains_key(key)
     }
@@ -163,10 +164,10 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     /// The entries that expire in an epoch after that of `latest`.
-    pub fn beyond(&self, latest: Wall) -> Vec<T> {
+    pub fn expiring_after(&self, latest: Wall) -> Vec<T> {
         let (mut found, mut from) = (Vec::new(), (0, Epoch(0)));
         while let Some(((kind, _), _)) = self.epochs.range(from..).next() {
-            let late = self.epochs.range((*kind, Epoch(Epoch::of(latest).0 + 1))..=(*kind, Epoch(u64::MAX)));
+            let late = self.epochs.range((*kind, Epoch(Epoch::containing(latest).0 + 1))..=(*kind, Epoch(u64::MAX)));
             found.extend(late.flat_map(|(_, bucket)| bucket.items.iter().map(|(_, key)| key.clone())));
             let Some(next) = kind.checked_add(1) else { break };
             from = (next, Epoch(0));
@@ -175,12 +176,12 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     /// Returns true if the purge mark has reached this expiry, so that the entry is expired regardless of the clock.
-    pub fn is_expired_for_ever(&self, expiry: Wall) -> bool {
+    pub fn is_permanently_expired(&self, expiry: Wall) -> bool {
         expiry <= self.purge_mark
     }
 
     /// The purge mark. It has to survive a restart.
-    pub fn mark(&self) -> Wall {
+    pub fn purge_mark(&self) -> Wall {
         self.purge_mark
     }
 
@@ -208,7 +209,7 @@ impl<T: Entry> ExpiringMap<T> {
 
     /// All entries, by kind and then by expiry.
     pub fn iter(&self) -> impl Iterator<Item = (Wall, &T, &T::Value)> + '_ {
-        self.epochs.values().flat_map(|bucket| self.items(bucket))
+        self.epochs.values().flat_map(|bucket| self.bucket_items(bucket))
     }
 
     /// Raises the purge mark to `up_to`, removes the entries that expire at or before it, and returns their keys.
@@ -226,9 +227,9 @@ impl<T: Entry> ExpiringMap<T> {
     /// Removes an existing entry from everything except the log of arrivals.
     fn remove_existing(&mut self, key: &T) {
         let (expiry, value) = self.entries.remove(key).expect("callers looked whether it is held");
-        let span = (key.kind(), Epoch::of(expiry));
+        let span = (key.kind(), Epoch::containing(expiry));
         let bucket = self.epochs.get_mut(&span).expect("every held entry is in the bucket of its expiry");
-        bucket.sum.subtract(Sum::of(&KeyValue(key, &value), expiry.0));
+        bucket.sum.subtract(HashSum::hash_item(&KeyValue(key, &value), expiry.0));
         bucket.items.remove(&(expiry, key.clone()));
         if bucket.items.is_empty() {
             self.epochs.remove(&span);
@@ -237,20 +238,24 @@ impl<T: Entry> ExpiringMap<T> {
 
     /// The entries that were added or changed since the cursor, at most [`MAX_ARRIVALS_AT_ONCE`], and the new cursor. A reader that
     /// fell behind by more than [`MAX_ARRIVALS`] misses some of them here, and finds them by comparing epochs.
-    pub fn arrivals_since(&self, cursor: Cursor) -> (Vec<(Wall, T, T::Value)>, Cursor) {
+    pub fn arrivals_since(&self, cursor: ArrivalCursor) -> (Vec<(Wall, T, T::Value)>, ArrivalCursor) {
         self.arrivals_within(cursor, MAX_ARRIVAL_BYTES)
     }
 
     /// Like [`arrivals_since`](Self::arrivals_since), with another limit on bytes.
-    pub(crate) fn arrivals_within(&self, cursor: Cursor, max_bytes: usize) -> (Vec<(Wall, T, T::Value)>, Cursor) {
+    pub(crate) fn arrivals_within(
+        &self,
+        cursor: ArrivalCursor,
+        max_bytes: usize,
+    ) -> (Vec<(Wall, T, T::Value)>, ArrivalCursor) {
         let mut next =
-            Cursor(cursor.0.max(self.next_arrival.saturating_sub(MAX_ARRIVALS as u64)).min(self.next_arrival));
+            ArrivalCursor(cursor.0.max(self.next_arrival.saturating_sub(MAX_ARRIVALS as u64)).min(self.next_arrival));
         let (mut items, mut bytes) = (Vec::new(), 0);
         for (at, key) in self.arrivals.range(next.0..) {
             if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= max_bytes {
                 break;
             }
-            next = Cursor(at + 1);
+            next = ArrivalCursor(at + 1);
             if let Some((expiry, value)) = self.entries.get(key) {
                 bytes += key.size(value);
                 items.push((*expiry, key.clone(), value.clone()));
@@ -260,8 +265,8 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     /// The cursor of a reader who has followed all arrivals.
-    pub fn arrivals_end(&self) -> Cursor {
-        Cursor(self.next_arrival)
+    pub fn arrivals_end(&self) -> ArrivalCursor {
+        ArrivalCursor(self.next_arrival)
     }
 
     /// The digests of all spans that have entries and lie wholly above the purge mark. `known` selects the kinds.
@@ -290,10 +295,10 @@ impl<T: Entry> ExpiringMap<T> {
 
     /// The entries of one span, in the order of their expiry.
     pub fn epoch_items(&self, span: Span) -> impl Iterator<Item = (Wall, &T, &T::Value)> + '_ {
-        self.epochs.get(&span).into_iter().flat_map(|bucket| self.items(bucket))
+        self.epochs.get(&span).into_iter().flat_map(|bucket| self.bucket_items(bucket))
     }
 
-    fn items<'a>(&'a self, bucket: &'a Bucket<T>) -> impl Iterator<Item = (Wall, &'a T, &'a T::Value)> + 'a {
+    fn bucket_items<'a>(&'a self, bucket: &'a Bucket<T>) -> impl Iterator<Item = (Wall, &'a T, &'a T::Value)> + 'a {
         bucket.items.iter().filter_map(|(expiry, key)| Some((*expiry, key, self.get(key)?)))
     }
 }

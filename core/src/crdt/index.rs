@@ -14,7 +14,7 @@ use super::vector::VersionVector;
 /// Earlier ops need no entry: a vector fails to cover a context exactly if, for some replica, it is below that
 /// replica's greatest sequence number in the context.
 #[derive(Clone)]
-pub(super) struct Index<K: Ord> {
+pub(super) struct DotIndex<K: Ord> {
     postings: OrdMap<ReplicaId, OrdSet<Posting<K>>>,
 }
 
@@ -35,19 +35,19 @@ impl<K> Borrow<u64> for Posting<K> {
     }
 }
 
-impl<K: Ord> Default for Index<K> {
+impl<K: Ord> Default for DotIndex<K> {
     fn default() -> Self {
-        Index { postings: OrdMap::new() }
+        DotIndex { postings: OrdMap::new() }
     }
 }
 
-impl<K: Ord + Clone> Index<K> {
+impl<K: Ord + Clone> DotIndex<K> {
     pub(super) fn insert(&mut self, dot: Dot, key: K) {
         self.postings.entry(dot.replica).or_default().insert(Posting { seq: dot.seq, key });
     }
 
     /// All ops of one replica, each with its key.
-    pub(super) fn fill(&mut self, replica: ReplicaId, ops: impl Iterator<Item = (u64, K)>) {
+    pub(super) fn load_replica(&mut self, replica: ReplicaId, ops: impl Iterator<Item = (u64, K)>) {
         self.postings.insert(replica, ops.map(|(seq, key)| Posting { seq, key }).collect());
     }
 
@@ -61,7 +61,7 @@ impl<K: Ord + Clone> Index<K> {
 
     /// The keys whose context `peer` does not cover, sorted. `held` is the vector of the store. Only replicas for
     /// which it is ahead of `peer` can have such keys, so the others are skipped.
-    pub(super) fn uncovered(&self, held: &VersionVector, peer: &VersionVector) -> Vec<K> {
+    pub(super) fn uncovered_keys(&self, held: &VersionVector, peer: &VersionVector) -> Vec<K> {
         let mut keys = BTreeSet::new();
         for (replica, seq) in held.changes_since(peer) {
             // An entry that closes an incarnation stands for all earlier ones, too.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::cell::Cell;
 use super::delta::check_bounds;
-use super::digest::{Buckets, Digest, Fingerprint, KeyHash};
+use super::digest::{BucketSums, Digest, Fingerprint, KeyHash};
 use super::dot::{MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
 use super::store::DottedStore;
@@ -32,7 +32,7 @@ impl<K: Ord + Clone, V: Clone> Default for StoreLoader<K, V> {
 
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
     /// Adds one cell. Cells that come sorted by key take the least memory.
-    pub fn take(&mut self, key: K, cell: Cell<V>) {
+    pub fn add_cell(&mut self, key: K, cell: Cell<V>) {
         for dot in cell.context() {
             self.dots.entry(dot.replica).or_default().push((dot.seq, key.clone()));
         }
@@ -42,7 +42,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
     }
 
     fn insert(&mut self, key: K, cell: Cell<V>) {
-        self.has_duplicate_key |= !self.store.restore(key, cell);
+        self.has_duplicate_key |= !self.store.restore_cell(key, cell);
     }
 
     /// The number of cells added so far.
@@ -96,7 +96,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> FromIterator<(K, Cell<V>)> for StoreLoader<K, V> {
     fn from_iter<T: IntoIterator<Item = (K, Cell<V>)>>(cells: T) -> StoreLoader<K, V> {
         let mut loader = StoreLoader::default();
-        cells.into_iter().for_each(|(key, cell)| loader.take(key, cell));
+        cells.into_iter().for_each(|(key, cell)| loader.add_cell(key, cell));
         loader
     }
 }
@@ -145,15 +145,15 @@ impl<T> DenseInsertOrder<T> {
 /// Computes the digest and the context of a store from its cells, without keeping the cells.
 #[derive(Default)]
 pub struct DigestBuilder {
-    digest: Buckets,
+    digest: BucketSums,
     context: VersionVector,
 }
 
 impl DigestBuilder {
     /// Adds one cell.
     pub fn add<K: Fingerprint, V: Fingerprint>(&mut self, key: &K, cell: &Cell<V>) {
-        let hash = KeyHash::of(key);
-        cell.siblings().for_each(|sibling| self.digest.add(&hash, hash.sibling(sibling)));
+        let hash = KeyHash::new(key);
+        cell.siblings().for_each(|sibling| self.digest.add(&hash, hash.hash_sibling(sibling)));
         cell.context().for_each(|dot| self.context.raise(dot.replica, dot.seq));
     }
 

@@ -18,12 +18,12 @@ mod vector;
 
 pub use cell::{Cell, MAX_SIBLINGS, Op, Sibling, earliest, latest};
 pub use clock::{Hlc, HybridClock};
-pub use delta::{Changes, Cut, CutPart, Delta};
+pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
-pub(crate) use dot::{hex_of, write_hex};
+pub(crate) use dot::{to_hex, write_hex};
 pub use expiring::{
-    Cursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
+    ArrivalCursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };
 pub use fault::DeltaFault;
 pub use load::{DigestBuilder, StoreLoader};
@@ -32,4 +32,4 @@ pub use vector::VersionVector;
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DigestBuilder as Tally, StoreLoader as Loading};
+pub use self::{ArrivalCursor as Cursor, DeltaCut as Cut, DigestBuilder as Tally, StoreLoader as Loading};

@@ -1,5 +1,6 @@
-//! The dotted store: a map from keys to cells, with the indexes to cut deltas, drop removed cells and compare
-//! replicas. It never chooses between siblings and knows no peers.
+//! The replicated key-value store. Each write is identified by a dot (its author and sequence number), and concurrent
+//! writes to a key are kept as siblings in one cell. The store's indexes are used to compute deltas, garbage-collect
+//! removed cells and compare replicas. Conflict resolution and peers are handled elsewhere.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,10 +11,10 @@ use imbl::{OrdMap, OrdSet};
 use super::cell::{Cell, Op};
 use super::clock::Hlc;
 use super::delta::{Changes, Delta};
-use super::digest::{BUCKETS, Buckets, Digest, Fingerprint, KeyHash};
+use super::digest::{BUCKETS, BucketSums, Digest, Fingerprint, KeyHash};
 use super::dot::{Dot, MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
-use super::index::Index;
+use super::index::DotIndex;
 use super::vector::VersionVector;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
 
@@ -25,11 +26,11 @@ pub struct DottedStore<K: Ord + Clone, V: Clone> {
     vector: VersionVector,
     floor: VersionVector,
     cells: OrdMap<K, Cell<V>>,
-    index: Index<K>,
+    index: DotIndex<K>,
     /// The cells without siblings, sorted by the timestamp of their latest op, so that garbage collection scans only
     /// these.
     empty: OrdSet<(Hlc, K)>,
-    digest: Buckets,
+    digest: BucketSums,
 }
 
 impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
@@ -39,9 +40,9 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
             vector: VersionVector::new(),
             floor: VersionVector::new(),
             cells: OrdMap::new(),
-            index: Index::default(),
+            index: DotIndex::default(),
             empty: OrdSet::new(),
-            digest: Buckets::default(),
+            digest: BucketSums::default(),
         }
     }
 
@@ -110,8 +111,8 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     }
 
     /// The keys that changed in a way that this vector does not cover, sorted. A cell that was dropped since is not among them.
-    pub fn uncovered(&self, peer: &VersionVector) -> Vec<K> {
-        self.index.uncovered(&self.vector, peer)
+    pub fn uncovered_keys(&self, peer: &VersionVector) -> Vec<K> {
+        self.index.uncovered_keys(&self.vector, peer)
     }
 
     /// Drops the empty cells that every member has acknowledged, and raises the GC floor by their contexts.
@@ -153,27 +154,27 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// Restores a cell from disk, without its dots. Returns false if the key already had a cell.
-    pub(super) fn restore(&mut self, key: K, cell: Cell<V>) -> bool {
-        self.add_to_digest(&KeyHash::of(&key), &cell, |_| true);
+    pub(super) fn restore_cell(&mut self, key: K, cell: Cell<V>) -> bool {
+        self.add_to_digest(&KeyHash::new(&key), &cell, |_| true);
         if !cell.is_live() {
-            self.empty.insert((cell.touched(), key.clone()));
+            self.empty.insert((cell.last_modified(), key.clone()));
         }
         self.cells.insert(key, cell).is_none()
     }
 
     /// Restores to the index the ops of one replica, each with the key that it changed.
     pub(super) fn restore_index(&mut self, replica: ReplicaId, ops: impl Iterator<Item = (u64, K)>) {
-        self.index.fill(replica, ops);
+        self.index.load_replica(replica, ops);
     }
 
     /// Restores the version vector and the GC floor.
     pub(super) fn restore_vector(&mut self, vector: &VersionVector, floor: &VersionVector) {
-        self.raise(vector, Some(floor));
+        self.advance_vector(vector, Some(floor));
     }
 
     /// Adds a cell's new siblings to the digest.
     fn add_to_digest(&mut self, hash: &KeyHash, cell: &Cell<V>, is_new: impl Fn(Dot) -> bool) {
-        cell.siblings().filter(|new| is_new(new.dot)).for_each(|new| self.digest.add(hash, hash.sibling(new)));
+        cell.siblings().filter(|new| is_new(new.dot)).for_each(|new| self.digest.add(hash, hash.hash_sibling(new)));
     }
 
     /// Closes an incarnation and all earlier ones of its node. Their values stay; what they wrote and this store never saw counts as seen.
@@ -198,9 +199,9 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         });
         let dot = replica.dot(last + 1);
         let before = self.cells.get(&key).cloned();
-        let cell = Cell::after(before.as_ref(), Op { dot, hlc, value });
+        let cell = Cell::with_local_op(before.as_ref(), Op { dot, hlc, value });
         self.vector.raise(replica, dot.seq);
-        self.put(key, before, cell);
+        self.replace_cell(key, before, cell);
         mutate!(ShallowContext, {
             self.drop_where(Bound::Unbounded, |_| true);
         });
@@ -222,7 +223,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         }
         // Raise the vector last. Otherwise `merge_cell` would treat the delta's new values as already seen and
         // removed.
-        changes.advanced = self.raise(&delta.vector, delta.full.then_some(&delta.floor));
+        changes.advanced = self.advance_vector(&delta.vector, delta.full.then_some(&delta.floor));
         for key in &changes.put {
             let covered = self.cells.get(key).is_some_and(|cell| cell.is_covered_by(&self.vector));
             assert!(enforce(Mutant::VectorHeldBack, covered), "no context runs ahead of the vector");
@@ -240,31 +241,31 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
             .cells
             .iter()
             .filter(|(key, _)| !carried.contains(key))
-            .filter_map(|(key, cell)| Some((key.clone(), cell.clone(), cell.without(seen)?)))
+            .filter_map(|(key, cell)| Some((key.clone(), cell.clone(), cell.without_siblings(seen)?)))
             .collect();
         for (key, before, after) in gone {
-            changes.note(&key, true, after.is_live());
-            self.put(key, Some(before), after);
+            changes.record_change(&key, true, after.is_live());
+            self.replace_cell(key, Some(before), after);
         }
     }
 
-    fn merge_cell(&mut self, key: K, theirs: &Cell<V>, there: &VersionVector, changes: &mut Changes<K>) {
+    fn merge_cell(&mut self, key: K, theirs: &Cell<V>, peer_vector: &VersionVector, changes: &mut Changes<K>) {
         let before = self.cells.get(&key).cloned();
         let nothing = VersionVector::new();
         let here = mutate!(SeenMayComeBack, &self.vector, { &nothing });
-        let there = mutate!(SenderVectorIgnored, there, { &nothing });
-        let merged = Cell::merge(before.as_ref(), theirs, |dot| here.knows(dot), |dot| there.knows(dot));
+        let peer_vector = mutate!(SenderVectorIgnored, peer_vector, { &nothing });
+        let merged = Cell::merge(before.as_ref(), theirs, |dot| here.knows(dot), |dot| peer_vector.knows(dot));
         match &before {
             Some(before) if before.same_dots(&merged) => return,
             // The empty cell was already dropped here, and the peer's copy adds nothing new.
             None if !merged.is_live() && merged.is_covered_by(here) => return,
             Some(_) | None => {}
         }
-        changes.note(&key, before.as_ref().is_some_and(Cell::is_live), merged.is_live());
-        self.put(key, before, merged);
+        changes.record_change(&key, before.as_ref().is_some_and(Cell::is_live), merged.is_live());
+        self.replace_cell(key, before, merged);
     }
 
-    fn raise(&mut self, vector: &VersionVector, floor: Option<&VersionVector>) -> bool {
+    fn advance_vector(&mut self, vector: &VersionVector, floor: Option<&VersionVector>) -> bool {
         mutate!(VectorHeldBack, { return false });
         let advanced = !self.vector.covers(vector) || floor.is_some_and(|floor| !self.floor.covers(floor));
         self.vector.join(vector);
@@ -276,15 +277,15 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     /// Replaces a cell. Every change of a cell goes through here, so that the index, the list of empty cells and the
     /// digest stay correct.
-    fn put(&mut self, key: K, before: Option<Cell<V>>, after: Cell<V>) {
-        let hash = KeyHash::of(&key);
+    fn replace_cell(&mut self, key: K, before: Option<Cell<V>>, after: Cell<V>) {
+        let hash = KeyHash::new(&key);
         if let Some(before) = &before {
             before
                 .siblings()
                 .filter(|old| trigger(Mutant::DigestKeepsTheDead, after.sibling(old.dot).is_none()))
-                .for_each(|old| self.digest.subtract(&hash, hash.sibling(old)));
+                .for_each(|old| self.digest.subtract(&hash, hash.hash_sibling(old)));
             if !before.is_live() {
-                self.empty.remove(&(before.touched(), key.clone()));
+                self.empty.remove(&(before.last_modified(), key.clone()));
             }
             for dot in before.context() {
                 if after.op_of(dot.replica).is_none_or(|op| op.dot != dot) {
@@ -295,7 +296,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         let had = |dot: Dot| before.as_ref().is_some_and(|before| before.sibling(dot).is_some());
         self.add_to_digest(&hash, &after, |dot| !had(dot));
         if !after.is_live() {
-            self.empty.insert((after.touched(), key.clone()));
+            self.empty.insert((after.last_modified(), key.clone()));
         }
         for dot in after.context() {
             if before.as_ref().and_then(|before| before.op_of(dot.replica)).is_none_or(|op| op.dot != dot) {
@@ -306,11 +307,11 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     }
 
     /// Computes the digests from the cells again, to compare them with [`buckets`](Self::buckets).
-    pub fn recompute(&self) -> [Digest; BUCKETS] {
-        let mut digest = Buckets::default();
+    pub fn recompute_digests(&self) -> [Digest; BUCKETS] {
+        let mut digest = BucketSums::default();
         for (key, cell) in self.iter() {
-            let hash = KeyHash::of(key);
-            cell.siblings().for_each(|sibling| digest.add(&hash, hash.sibling(sibling)));
+            let hash = KeyHash::new(key);
+            cell.siblings().for_each(|sibling| digest.add(&hash, hash.hash_sibling(sibling)));
         }
         digest.digests()
     }
@@ -319,7 +320,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     ///
     /// # Panics
     /// If an invariant is broken.
-    pub fn assert_sound(&self) {
+    pub fn assert_invariants(&self) {
         assert!(self.vector.covers(&self.floor), "the floor runs ahead of the vector");
         let mut postings: Vec<(Dot, &K)> = Vec::new();
         let mut empty: Vec<(Hlc, &K)> = Vec::new();
@@ -327,14 +328,14 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
             assert!(cell.is_covered_by(&self.vector), "a context runs ahead of the vector");
             postings.extend(cell.context().map(|dot| (dot, key)));
             if !cell.is_live() {
-                empty.push((cell.touched(), key));
+                empty.push((cell.last_modified(), key));
             }
         }
         postings.sort_unstable();
         empty.sort_unstable();
         assert!(self.index.iter().eq(postings), "the index differs from the contexts");
         assert!(self.empty.iter().map(|(touched, key)| (*touched, key)).eq(empty), "the empty keys differ");
-        assert!(self.buckets() == self.recompute(), "the digest differs from the siblings");
+        assert!(self.buckets() == self.recompute_digests(), "the digest differs from the siblings");
     }
 }
 
@@ -357,7 +358,7 @@ impl<K: Ord + Clone, V: Clone> Default for DottedStore<K, V> {
 }
 
 impl<K: Clone> Changes<K> {
-    fn note(&mut self, key: &K, was_live: bool, is_live: bool) {
+    fn record_change(&mut self, key: &K, was_live: bool, is_live: bool) {
         self.put.push(key.clone());
         match (was_live, is_live) {
             (false, true) => self.born.push(key.clone()),

@@ -28,7 +28,7 @@ impl VersionVector {
     pub fn get(&self, replica: ReplicaId) -> u64 {
         match self.position(replica) {
             Ok(at) => self.entries[at].1,
-            Err(next) => self.entries.get(next).map_or(0, |entry| closed_by(entry, replica)),
+            Err(next) => self.entries.get(next).map_or(0, |entry| implied_seq(entry, replica)),
         }
     }
 
@@ -117,7 +117,7 @@ impl VersionVector {
                 match known.cmp(replica) {
                     Ordering::Less => others = rest,
                     Ordering::Equal => return (*replica, *seq, *theirs),
-                    Ordering::Greater => return (*replica, *seq, closed_by(&(*known, *theirs), *replica)),
+                    Ordering::Greater => return (*replica, *seq, implied_seq(&(*known, *theirs), *replica)),
                 }
             }
             (*replica, *seq, 0)
@@ -126,7 +126,7 @@ impl VersionVector {
 }
 
 /// The sequence number that the next entry of a vector gives an incarnation without one of its own.
-fn closed_by((next, seq): &(ReplicaId, u64), replica: ReplicaId) -> u64 {
+fn implied_seq((next, seq): &(ReplicaId, u64), replica: ReplicaId) -> u64 {
     if next.node == replica.node && *seq == MAX_SEQ { MAX_SEQ } else { 0 }
 }
 

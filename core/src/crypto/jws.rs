@@ -104,7 +104,7 @@ impl JwsAlgorithm {
         [JwsAlgorithm::Es256, JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
 
     /// The algorithms other than ES256. A node has keys for them only if they are configured.
-    pub const FURTHER: [JwsAlgorithm; 3] = [JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
+    pub const OPTIONAL: [JwsAlgorithm; 3] = [JwsAlgorithm::Rs256, JwsAlgorithm::EdDsa, JwsAlgorithm::MlDsa44];
 
     /// The algorithm's registered name: the value of `alg`.
     pub fn name(self) -> &'static str {

@@ -25,7 +25,8 @@ impl Peer {
     }
 
     pub(super) fn lacks_audit_entries(&self, view: &View) -> bool {
-        !self.has_audit_entries(view.recent_audit.last()) && self.audit.presumed < view.recent_audit.last()
+        !self.has_audit_entries(view.recent_audit.last_number())
+            && self.audit.presumed < view.recent_audit.last_number()
     }
 
     pub(super) fn compose_audit_entries(&mut self, local: &LocalState<'_>) -> Vec<(u64, TimedAuditEntry)> {
@@ -33,13 +34,13 @@ impl Peer {
         self.audit.is_unsupported = !view.supports(Capability::AUDIT_LOG)
             || view.nodes.get(&self.node).is_some_and(|record| !record.capabilities.contains(&Capability::AUDIT_LOG));
         let (mut entries, mut bytes) = (Vec::new(), 0);
-        if self.has_audit_entries(view.recent_audit.last()) {
+        if self.has_audit_entries(view.recent_audit.last_number()) {
             return entries;
         }
-        for (number, entry) in view.recent_audit.after(self.audit.acknowledged).take(MAX_AUDIT_ENTRIES) {
+        for (number, entry) in view.recent_audit.entries_after(self.audit.acknowledged).take(MAX_AUDIT_ENTRIES) {
             bytes += entry.1.len();
             if bytes > max_bytes && !entries.is_empty() {
-                self.known.window.note_filled(view.config.gossip.round_timeout, local.now);
+                self.known.window.record_full(view.config.gossip.round_timeout, local.now);
                 break;
             }
             entries.push((*number, entry.clone()));
@@ -52,7 +53,7 @@ impl Peer {
         self.audit.presumed = 0;
         if message.audit_stored > self.audit.acknowledged {
             self.audit.acknowledged = message.audit_stored;
-            self.progressed();
+            self.record_progress();
         }
         let new = message.audit_entries.iter().filter(|(number, _)| *number > self.known.audit_stored);
         new.map(|(_, entry)| entry.clone()).collect()

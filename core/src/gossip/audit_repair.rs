@@ -11,9 +11,9 @@ use crate::state::{Activity, Capability, View};
 use crate::time::{Tick, Wall};
 use crate::wire::audit_copy::AuditKey;
 
-/// The most keys in a range.
+/// The maximum number of keys in a range.
 pub const RANGE_KEYS: usize = 256;
-/// The most ranges in a query.
+/// The maximum number of ranges in a query.
 pub const MAX_RANGES: usize = 64;
 /// Repairs what a peer deleted under a wrong clock or a shorter retention.
 const FULL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -38,7 +38,7 @@ impl KeyRange {
 
 /// Entries from before this time have expired. The purge mark advances only with a confirmed clock.
 pub fn expired_before(view: &View) -> Wall {
-    view.entries.mark().before(view.audit_retention() + MAX_CLOCK_CORRECTION)
+    view.entries.purge_mark().before(view.audit_retention() + MAX_CLOCK_CORRECTION)
 }
 
 /// The running time between two deletions of expired entries.
@@ -64,7 +64,7 @@ pub fn is_supported(view: &View, peer: NodeId) -> bool {
 
 /// The state of the repair of one peer.
 #[derive(Debug, Default)]
-pub struct Repair {
+pub struct AuditRepair {
     /// The peer may lack entries after this key.
     pub position: Option<AuditKey>,
     /// The last local row that `position` accounts for. `None` at the start of a full comparison.
@@ -75,7 +75,7 @@ pub struct Repair {
     failures: u32,
 }
 
-impl Repair {
+impl AuditRepair {
     /// Whether to look for added rows, and to compare from `position`.
     pub fn is_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
         if !view.may(Activity::Validate) || !is_supported(view, peer) {
@@ -85,13 +85,14 @@ impl Repair {
         let incarnations = view.nodes.get(&peer).map(|record| (view.identity.incarnation, record.incarnation));
         if trigger(Mutant::LostAuditLogNotRepaired, incarnations != self.incarnations) || now >= self.full_due {
             let position = Some(AuditKey(expired_before(view).0 as i64, [0; 16]));
-            *self = Repair { position, incarnations, full_due: now.after(FULL_INTERVAL), ..Repair::default() };
+            *self =
+                AuditRepair { position, incarnations, full_due: now.after(FULL_INTERVAL), ..AuditRepair::default() };
         }
         now >= self.due
     }
 
     /// Records the last row, and the earliest time among the replicated entries that were added since `last_row`.
-    pub fn note_added(&mut self, (last_row, earliest_ms): (i64, Option<i64>)) {
+    pub fn record_added(&mut self, (last_row, earliest_ms): (i64, Option<i64>)) {
         self.position = earliest_ms.map(|at_ms| AuditKey(at_ms, [0; 16])).into_iter().chain(self.position).min();
         self.last_row = Some(last_row);
     }

@@ -1,5 +1,5 @@
-//! Composes this node's half of a round: the next message to a peer. It reads one durable view, and changes nothing but the state
-//! kept for the peer.
+//! Builds the next gossip message for a peer from a durable snapshot of the state. Only the per-peer gossip state is
+//! modified.
 
 use imbl::OrdMap;
 
@@ -8,7 +8,7 @@ use super::peer::{Peer, REMEMBERED_VECTORS};
 use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
 };
-use crate::crdt::{Cursor, Digest, Entry, MAX_ARRIVAL_BYTES, NodeId, ReplicaId, VersionVector};
+use crate::crdt::{ArrivalCursor, Digest, Entry, MAX_ARRIVAL_BYTES, NodeId, ReplicaId, VersionVector};
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
@@ -45,9 +45,9 @@ pub struct LocalState<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct SentSummary {
     /// The peer's position in this node's log of added or changed expiring entries.
-    pub arrivals: Cursor,
+    pub arrivals: ArrivalCursor,
     /// The position at which this message starts. Earlier arrivals may still be on their way.
-    pub since: Cursor,
+    pub since: ArrivalCursor,
     /// Records, by their versions.
     pub records: Vec<(NodeId, u64)>,
     /// True if the message listed our record versions, so that the peer can send the records that we lack.
@@ -72,9 +72,9 @@ impl Peer {
         self.refresh_outgoing(local);
         let max_cells = local.view.config.gossip.part_cells.min(self.part_cells);
         let max_bytes = self.known.window.bytes();
-        self.last_cut.note_part_bytes(max_bytes);
+        self.last_cut.record_part_bytes(max_bytes);
         let mut part =
-            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, max_cells, max_bytes));
+            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
         mutate!(MovingView, {
             if let Some(part) = &mut part {
                 let now = |key| local.view.cells.get(key).cloned();
@@ -84,11 +84,11 @@ impl Peer {
         let (number, vector, digest) = match mutate!(VectorReadLate, self.known.outgoing.as_ref(), { None }) {
             Some(outgoing) => (outgoing.number, outgoing.vector().clone(), outgoing.digest),
             None => {
-                let number = self.last_cut.number(local.number);
+                let number = self.last_cut.current_number(local.number);
                 (number, local.view.cells.vector().clone(), local.view.cells.root())
             }
         };
-        let (base, changes) = self.changes(number, &vector);
+        let (base, changes) = self.vector_changes(number, &vector);
         self.record_sent_vector(number, vector);
         let since = self.known.arrivals;
         let (items, arrivals) = self.compose_arrivals(local);
@@ -96,7 +96,7 @@ impl Peer {
         let has_more_arrivals = arrivals < local.view.entries.arrivals_end();
         if has_more_arrivals || !self.known.pending_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last)
         {
-            self.known.window.note_filled(local.view.config.gossip.round_timeout, local.now);
+            self.known.window.record_full(local.view.config.gossip.round_timeout, local.now);
         }
         let listed = !record_versions.is_empty();
         let cells_out = part.as_ref().map_or(0, |part| part.cells.len() as u64);
@@ -121,7 +121,7 @@ impl Peer {
             arrivals: items,
             kinds: local.kinds,
             expiring: local.expiring,
-            purge_mark: local.view.entries.mark(),
+            purge_mark: local.view.entries.purge_mark(),
             epochs: std::mem::take(&mut self.known.compare_epochs)
                 .then(|| local.view.entries.epoch_digests(|kind| local.kinds & EntryKind(kind).bit() != 0)),
             has_more_arrivals,
@@ -136,7 +136,7 @@ impl Peer {
 
     /// Assumes that a reply arrives, since nothing acknowledges it. If it is lost, the peer's retry or the next heartbeat
     /// corrects this.
-    pub fn presume(&mut self, local: &LocalState<'_>, sent: SentSummary) {
+    pub fn assume_delivered(&mut self, local: &LocalState<'_>, sent: SentSummary) {
         let complete = self.known.outgoing.as_ref().is_none_or(OutgoingDelta::is_sent);
         if complete && self.vector().is_some() {
             let last_sent = self.known.sent_vectors.back().map(|(_, vector)| vector.clone());
@@ -144,11 +144,11 @@ impl Peer {
         }
         self.known.arrivals = self.known.arrivals.max(sent.arrivals);
         self.audit.presumed = sent.audit;
-        self.presume_records(sent.records);
+        self.assume_records_delivered(sent.records);
     }
 
     /// Records that the peer has these versions of node records.
-    pub fn presume_records(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
+    pub fn assume_records_delivered(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
         for (node, version) in records {
             let is_new = self.known.records.insert((node, version));
             if is_new && self.known.records.range((node, 0)..=(node, u64::MAX)).count() > 1 + MAX_FORMER_INCARNATIONS
@@ -184,11 +184,12 @@ impl Peer {
         let presumed =
             self.known.presumed.as_ref().is_some_and(|presumed| presumed.covers(local.view.cells.vector()));
         if self.known.outgoing.is_none() && !presumed {
-            let cut = local.view.cells.cut(&theirs);
+            let cut = local.view.cells.cut_delta(&theirs);
             let refused = cut.is_full() && local.alarmed;
             if !cut.is_empty() && !refused {
                 let root = local.view.cells.root();
-                let number = self.last_cut.cut(local.number, &theirs, self.part_cells, self.known.window.bytes());
+                let number =
+                    self.last_cut.assign_number(local.number, &theirs, self.part_cells, self.known.window.bytes());
                 self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, local.now));
             }
         }
@@ -205,11 +206,11 @@ impl Peer {
         if self.known.outgoing.as_ref().is_some_and(|outgoing| !staging.is_covered_by(outgoing.vector())) {
             self.known.outgoing = None;
         }
-        self.unstage();
+        self.discard_staged_delta();
     }
 
     /// The entries of `vector` that differ from the last vector that the peer acknowledged, and the number of that vector.
-    fn changes(&self, number: u64, vector: &VersionVector) -> (u64, Vec<(ReplicaId, u64)>) {
+    fn vector_changes(&self, number: u64, vector: &VersionVector) -> (u64, Vec<(ReplicaId, u64)>) {
         let base = self
             .known
             .sent_vectors
@@ -237,7 +238,7 @@ impl Peer {
     }
 
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
-    fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, Cursor) {
+    fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, ArrivalCursor) {
         let entries = &local.view.entries;
         let max_bytes = self.known.window.bytes().min(MAX_ARRIVAL_BYTES);
         let (items, cursor) = entries.arrivals_within(self.known.arrivals, max_bytes);
@@ -246,11 +247,12 @@ impl Peer {
         }
         let mut bytes: usize = items.iter().map(|(_, name, value)| name.size(value)).sum();
         let mut arrivals: Vec<WireEntry> =
-            items.iter().map(|(expiry, name, value)| arrival(*expiry, name, value)).collect();
+            items.iter().map(|(expiry, name, value)| to_wire_entry(*expiry, name, value)).collect();
         // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
         let mut contested = std::mem::take(&mut self.known.contested);
         contested.retain(|id| trigger(Mutant::ContestedRedemptionOmitted, items.iter().all(|item| item.1 != *id)));
-        let contested = contested.iter().filter_map(|id| Some(arrival(entries.expiry(id)?, id, entries.get(id)?)));
+        let contested =
+            contested.iter().filter_map(|id| Some(to_wire_entry(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
         while let Some((span, after)) = self.known.pending_epochs.pop_front() {
             let owed = entries.epoch_items(span);
@@ -262,7 +264,7 @@ impl Peer {
             {
                 bytes += name.size(value);
                 last = Some((expiry, *name));
-                arrivals.push(arrival(expiry, name, value));
+                arrivals.push(to_wire_entry(expiry, name, value));
             }
             if owed.peek().is_some() {
                 // An epoch that does not fit into this message continues in the next one. If a message is lost, the digests show
@@ -315,7 +317,7 @@ impl Peer {
     }
 }
 
-fn arrival(expiry: Wall, name: &EntryId, value: &EntryValue) -> WireEntry {
+fn to_wire_entry(expiry: Wall, name: &EntryId, value: &EntryValue) -> WireEntry {
     WireEntry { kind: name.kind, id: name.id, expiry, value: value.clone() }
 }
 

@@ -1,12 +1,12 @@
-//! Deltas in transfer: the one being sent to a peer, and the one being staged from it. A delta is applied as a whole
-//! or not at all, and never by this module.
+//! Transfers deltas in parts: splits an outgoing delta, and buffers an incoming one until it is complete. The replica
+//! then applies it atomically.
 
 use std::time::Duration;
 
 use imbl::OrdMap;
 
 use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS};
-use crate::crdt::{Cell, Cut, Delta, Digest, ReplicaId, VersionVector};
+use crate::crdt::{Cell, Delta, DeltaCut, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::mutate;
 use crate::state::{CellId, Value};
@@ -50,7 +50,7 @@ pub struct OutgoingDelta {
     last_progress: Tick,
     /// The peer's vector when the delta was cut. Ops beyond it need a signed mark.
     base: VersionVector,
-    cut: Cut<CellId, Value>,
+    cut: DeltaCut<CellId, Value>,
 }
 
 impl OutgoingDelta {
@@ -58,7 +58,7 @@ impl OutgoingDelta {
     pub fn new(
         number: u64,
         digest: Digest,
-        cut: Cut<CellId, Value>,
+        cut: DeltaCut<CellId, Value>,
         base: VersionVector,
         now: Tick,
     ) -> OutgoingDelta {
@@ -72,11 +72,11 @@ impl OutgoingDelta {
 
     /// Returns true if every part was sent at least once.
     pub fn is_sent(&self) -> bool {
-        self.cut.is_finished() && self.next >= self.cut.produced()
+        self.cut.is_finished() && self.next >= self.cut.parts_produced()
     }
 
     /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
-    pub fn part(
+    pub fn next_part(
         &mut self,
         marks: &OrdMap<ReplicaId, Mark>,
         cells: usize,
@@ -84,7 +84,7 @@ impl OutgoingDelta {
     ) -> Option<message::DeltaPart> {
         let cells = cells.clamp(1, MAX_PART_CELLS);
         let mut fresh = None;
-        while self.cut.produced() <= self.next {
+        while self.cut.parts_produced() <= self.next {
             fresh = Some(self.cut.next_part(cells, cell_size, bytes)?);
         }
         let part = fresh.or_else(|| self.cut.part(self.next))?;
@@ -110,7 +110,7 @@ impl OutgoingDelta {
     /// Continues at the part that the peer expects. Returns true if the peer has received more parts than before.
     pub fn resume(&mut self, next: u32, now: Tick) -> bool {
         let next = next as usize;
-        if next > self.cut.produced() {
+        if next > self.cut.parts_produced() {
             return false;
         }
         let progress = next > self.confirmed;
@@ -125,7 +125,7 @@ impl OutgoingDelta {
     }
 
     /// Goes back to the last part, since it may be lost. A peer that received it asks for the next one.
-    pub fn step_back(&mut self) {
+    pub fn rewind_last_part(&mut self) {
         self.next = self.next.saturating_sub(1);
         self.is_lost = true;
     }
@@ -193,7 +193,7 @@ impl IncomingDelta {
     }
 
     /// A staging area with a smaller limit on cells, for tests of that limit.
-    pub fn bounded(max_cells: usize) -> IncomingDelta {
+    pub fn with_max_cells(max_cells: usize) -> IncomingDelta {
         IncomingDelta { max_cells, ..IncomingDelta::new(0, VersionVector::new(), Tick::default()) }
     }
 
@@ -202,7 +202,7 @@ impl IncomingDelta {
     /// # Errors
     /// [`Reject::Oversized`] if the delta grows beyond [`MAX_STAGED_CELLS`]; [`Reject::Forged`] if its parts
     /// contradict each other.
-    pub fn take(
+    pub fn stage_part(
         &mut self,
         vector: &VersionVector,
         part: message::DeltaPart,
@@ -251,12 +251,12 @@ impl IncomingDelta {
     }
 
     /// The progress that is lost if the transfer is abandoned now, or `None` if no part has arrived.
-    pub fn broken_off(&self) -> Option<AbortedTransfer> {
+    pub fn lost_progress(&self) -> Option<AbortedTransfer> {
         (self.next > 0).then_some(AbortedTransfer { parts: self.next, begun: self.started })
     }
 
     /// The whole delta, once its last part is staged.
-    pub fn complete(self) -> ReceivedDelta {
+    pub fn into_delta(self) -> ReceivedDelta {
         let IncomingDelta { vector, floor, full, marks, cells, .. } = self;
         ReceivedDelta { delta: Delta { cells, vector, floor, full }, marks }
     }

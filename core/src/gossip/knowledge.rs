@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::delta::{IncomingDelta, OutgoingDelta};
 use super::window::SendWindow;
-use crate::crdt::{Cursor, Digest, NodeId, Span, VersionVector};
+use crate::crdt::{ArrivalCursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
 use crate::time::Wall;
 
@@ -47,9 +47,9 @@ pub(super) struct PeerKnowledge {
     /// The version of this node's record that the peer last reported.
     pub our_record: u64,
     /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
-    pub arrivals: Cursor,
+    pub arrivals: ArrivalCursor,
     /// The peer has certainly received our expiring sets up to this point.
-    pub arrivals_acked: Cursor,
+    pub arrivals_acked: ArrivalCursor,
     /// True if the digests of the expiring sets differ, so that the next message must compare them by epoch.
     pub compare_epochs: bool,
     /// True if our digests by epoch were sent and the peer's are not here yet.

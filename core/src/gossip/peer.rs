@@ -10,7 +10,7 @@ use super::delta::AbortedTransfer;
 use super::knowledge::PeerKnowledge;
 use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
-use crate::crdt::{Cursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
+use crate::crdt::{ArrivalCursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::gossip::ExchangeId;
 use crate::mutants::{Mutant, enforce, mutate, perform};
 use crate::state::{NodeRecord, View};
@@ -34,7 +34,7 @@ pub struct Peer {
     /// The number of cells in one part of a delta, adapted to what the peer's link can carry within a round.
     pub(super) part_cells: usize,
     /// The last cut made for this peer.
-    pub(super) last_cut: LastCut,
+    pub(super) last_cut: LastDelta,
     /// The last delta transfer from this peer that was abandoned.
     pub(super) aborted_transfer: Option<AbortedTransfer>,
     /// The position at which the next offer of records starts, if they do not all fit into one message.
@@ -93,7 +93,7 @@ pub struct OpenRound {
 /// The view and the base of the last delta cut for a peer. One view cut for two bases gives different parts, so each
 /// such cut needs a number of its own.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LastCut {
+pub(super) struct LastDelta {
     view: u64,
     base: VersionVector,
     part_cells: usize,
@@ -102,33 +102,39 @@ pub(super) struct LastCut {
     count: u64,
 }
 
-impl LastCut {
+impl LastDelta {
     /// Bits of the number that distinguish the cuts of one view.
-    const BITS: u32 = 12;
+    const COUNTER_BITS: u32 = 12;
 
     /// The number under which messages currently refer to this view.
-    pub(super) fn number(&self, view: u64) -> u64 {
-        (view << LastCut::BITS) | if self.view == view { self.count } else { 0 }
+    pub(super) fn current_number(&self, view: u64) -> u64 {
+        (view << LastDelta::COUNTER_BITS) | if self.view == view { self.count } else { 0 }
     }
 
     /// The number of a delta cut from `view` for `base`, in parts of this size. The number is reused if view, base and
     /// part size are those of the last cut.
-    pub(super) fn cut(&mut self, view: u64, base: &VersionVector, part_cells: usize, part_bytes: usize) -> u64 {
+    pub(super) fn assign_number(
+        &mut self,
+        view: u64,
+        base: &VersionVector,
+        part_cells: usize,
+        part_bytes: usize,
+    ) -> u64 {
         let part_bytes = Some(part_bytes);
         let is_same = (&self.base, self.part_cells, self.part_bytes) == (base, part_cells, part_bytes);
-        let max_count = (1 << LastCut::BITS) - 1;
+        let max_count = (1 << LastDelta::COUNTER_BITS) - 1;
         let count = match self.view == view {
             false => 0,
             true if enforce(Mutant::CutsShareANumber, is_same) => self.count,
             true => (self.count + 1).min(max_count),
         };
-        *self = LastCut { view, base: base.clone(), part_cells, part_bytes, count };
-        self.number(view)
+        *self = LastDelta { view, base: base.clone(), part_cells, part_bytes, count };
+        self.current_number(view)
     }
 
     /// Records the limit on bytes for the next part. A cut whose limit changed cannot be repeated, so its number is not
     /// reused.
-    pub(super) fn note_part_bytes(&mut self, part_bytes: usize) {
+    pub(super) fn record_part_bytes(&mut self, part_bytes: usize) {
         self.part_bytes = self.part_bytes.filter(|bytes| *bytes == part_bytes);
     }
 }
@@ -144,7 +150,7 @@ impl Peer {
             known: PeerKnowledge::default(),
             audit: Default::default(),
             part_cells: MAX_PART_CELLS,
-            last_cut: LastCut::default(),
+            last_cut: LastDelta::default(),
             aborted_transfer: None,
             records_offered: 0,
             diverged: false,
@@ -235,17 +241,17 @@ impl Peer {
     }
 
     /// Counts an accepted request whose reply is pending.
-    pub fn note_question(&mut self) {
+    pub fn record_request(&mut self) {
         self.pending_replies += 1;
     }
 
     /// Records that a pending request has been answered.
-    pub fn note_answer(&mut self) {
+    pub fn record_response(&mut self) {
         self.pending_replies = self.pending_replies.saturating_sub(1);
     }
 
     /// Takes the last abandoned delta transfer from this peer, so that it is reported only once.
-    pub fn take_broken_off(&mut self) -> Option<AbortedTransfer> {
+    pub fn take_aborted_transfer(&mut self) -> Option<AbortedTransfer> {
         self.aborted_transfer.take()
     }
 
@@ -255,7 +261,7 @@ impl Peer {
     }
 
     /// Returns true if the peer lacks cells, revocations or audit entries of this view. Data in our last reply counts as received.
-    pub fn lacks(&self, view: &View) -> bool {
+    pub fn lacks_data(&self, view: &View) -> bool {
         let ours = view.cells.vector();
         let known = |vector: &VersionVector| vector.covers(ours);
         !(self.vector().is_some_and(known) || self.known.presumed.as_ref().is_some_and(known))
@@ -303,7 +309,7 @@ impl Peer {
     }
 
     /// Returns true if the peer has not yet acknowledged all ops that this replica wrote.
-    pub(super) fn lacks_ours(&self, view: &View) -> bool {
+    pub(super) fn lacks_local_ops(&self, view: &View) -> bool {
         let own = ReplicaId { node: view.identity.node, incarnation: view.identity.incarnation };
         let ours = view.cells.vector();
         self.vector().is_none_or(|theirs| theirs.get(own) < ours.get(own))
@@ -312,7 +318,7 @@ impl Peer {
     /// Returns true if neither side has anything left to send.
     pub fn is_equal(&self, view: &View, record_digest: Digest) -> bool {
         self.has_sent_message()
-            && !self.lacks(view)
+            && !self.lacks_data(view)
             && !self.is_ahead(view)
             && !self.known.resync
             && self.known.staging.is_none()
@@ -343,7 +349,7 @@ impl Peer {
     }
 
     /// Returns true if the peer has acknowledged all ops of this vector and all revocations up to this cursor.
-    pub fn acknowledged(&self, vector: &VersionVector, arrivals: Cursor) -> bool {
+    pub fn has_acknowledged(&self, vector: &VersionVector, arrivals: ArrivalCursor) -> bool {
         let held = mutate!(SentCountsAsHeld, self.known.arrivals_acked, { self.known.arrivals });
         held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
     }
@@ -362,26 +368,26 @@ impl Peer {
     }
 
     /// Gives up deltas that make no progress or are no longer needed.
-    pub fn give_up_stuck(&mut self, held: &VersionVector, now: Tick) {
+    pub fn abort_stuck_transfers(&mut self, held: &VersionVector, now: Tick) {
         if self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_stuck(now)) {
             self.known.outgoing = None;
         }
         if self.known.staging.as_ref().is_some_and(|staging| staging.is_stuck(now) || staging.is_covered_by(held)) {
-            self.unstage();
+            self.discard_staged_delta();
         }
     }
 
     /// Discards the staged delta and remembers its loss.
-    pub(super) fn unstage(&mut self) {
+    pub(super) fn discard_staged_delta(&mut self) {
         let staging = self.known.staging.take();
-        self.aborted_transfer = staging.and_then(|staging| staging.broken_off()).or(self.aborted_transfer);
+        self.aborted_transfer = staging.and_then(|staging| staging.lost_progress()).or(self.aborted_transfer);
     }
 
     /// Discards everything known about the peer's former incarnation.
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
         perform!(FormerIncarnationAcknowledges, {
-            self.unstage();
+            self.discard_staged_delta();
             self.known = PeerKnowledge::default();
         });
     }

@@ -69,7 +69,7 @@ impl Reachability {
 
 impl Peer {
     /// Records a signed frame that shows that the peer is running, and that its clock agrees with ours.
-    pub(crate) fn note_contact(&mut self, now: Tick) {
+    pub(crate) fn record_contact(&mut self, now: Tick) {
         let reach = &mut self.reachability;
         (reach.failures_since_contact, reach.contact_since_doubt) = (0, true);
         (reach.last_contact, reach.clock_vote) = (Some(now), None);
@@ -92,7 +92,7 @@ impl Peer {
     }
 
     /// Records how long a round took to fail.
-    pub(super) fn note_wait(&mut self, waited: Duration) {
+    pub(super) fn record_wait(&mut self, waited: Duration) {
         self.reachability.fails_slowly = waited >= PULL_TIMEOUT;
     }
 
@@ -105,7 +105,7 @@ impl Peer {
     }
 
     /// Attempts that failed since the last message from the peer.
-    pub fn failures_unheard(&self) -> u32 {
+    pub fn failures_since_contact(&self) -> u32 {
         self.reachability.failures_since_contact
     }
 
@@ -136,7 +136,7 @@ impl Peer {
     }
 
     /// Returns true if the peer was able to answer the last round, even if the round failed.
-    pub fn answers(&self) -> bool {
+    pub fn did_respond(&self) -> bool {
         self.reachability.answers
     }
 
@@ -150,7 +150,7 @@ impl Peer {
     /// A peer is lost once it has sent no message for a heartbeat and [`LOST_AFTER_FAILURES`] rounds have failed in
     /// that time. It recovers only when a round succeeds. This avoids flapping for a peer that restarts quickly, or
     /// that can still reach this node.
-    pub fn note_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
+    pub fn record_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
         // A peer whose store has failed reports the failure, but it can take no part in a round.
         reach.answers = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
@@ -168,12 +168,12 @@ impl Peer {
     }
 
     /// Records that a reply arrived which could not be used.
-    pub fn note_useless_reply(&mut self) {
+    pub fn record_useless_reply(&mut self) {
         self.reachability.answers = true;
     }
 
     /// Records that a round succeeded. Returns how long the peer was away if it had counted as lost.
-    pub fn note_success(&mut self, now: Tick) -> Option<Duration> {
+    pub fn record_success(&mut self, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
         (reach.answers, reach.refused_since, reach.has_other_secret) = (true, None, false);
         reach.lost_since.take().map(|since| now.since(since))

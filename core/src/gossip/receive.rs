@@ -1,5 +1,4 @@
-//! Processes a peer's half of a round: updates what is known of the peer, and extracts what the replica has to merge. It merges
-//! nothing itself.
+//! Processes a gossip message from a peer: updates the per-peer state, and returns the data for the replica to merge.
 
 use super::compose::{LocalState, expiring_digest};
 use super::delta::{IncomingDelta, PartOutcome, ReceivedDelta};
@@ -85,14 +84,15 @@ impl Peer {
         if self.incarnation != Some(incarnation) {
             self.begin_incarnation(incarnation);
         }
-        self.note_contact(now);
+        self.record_contact(now);
         self.is_absent = message.is_absent;
         self.last_exchange = Some(now);
         self.known.presumed = None;
         let mut is_outdated = false;
         if trigger(Mutant::YourIncarnationIgnored, message.your_incarnation != own) {
-            // The message answers a former incarnation of this node, or none. Its references to our numbers mean nothing now, and
-            // its delta was cut for a disk that may have held more than ours.
+            // The message is addressed to a previous incarnation of this node, or to none. Its references to our
+            // numbers are no longer valid, and its delta was computed for a disk that may have contained more data
+            // than ours.
             message.heard = 0;
             message.want = None;
             is_outdated = trigger(Mutant::OutdatedDeltaConfirms, message.part.take().is_some());
@@ -115,11 +115,11 @@ impl Peer {
         self.known.has_more_arrivals = message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
         let root = vector.clone().map(|vector| (vector, message.digest));
         let complete = match (message.part, vector) {
-            (Some(part), Some(vector)) => self.stage(message.number, &vector, part, now)?,
+            (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, now)?,
             (Some(_), None) | (None, Some(_)) | (None, None) => None,
         };
         if !carries_part && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
-            self.unstage(); // The sender has abandoned the staged delta.
+            self.discard_staged_delta(); // The sender has abandoned the staged delta.
         }
         let is_redemption = |arrival: &&WireEntry| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
         let after = PeerDigests {
@@ -141,7 +141,7 @@ impl Peer {
     }
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
-    pub fn compare(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
+    pub fn compare_digests(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
@@ -160,7 +160,7 @@ impl Peer {
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
-        let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.mark_of(self.node).is_none());
+        let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.recovery_mark_of(self.node).is_none());
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));
         let is_complete = comparison.purge_mark <= wall.after(view.config.gossip.max_clock_drift * 3);
@@ -172,7 +172,7 @@ impl Peer {
             }
         }
         self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
-        self.can_clear_mark = self.is_confirmation_due && view.unconfirmed().is_some();
+        self.can_clear_mark = self.is_confirmation_due && view.own_recovery_mark().is_some();
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
         {
@@ -251,14 +251,14 @@ impl Peer {
             || !self.known.pending_epochs.is_empty()
             || self.known.has_more_arrivals
             || self.is_ahead(view)
-            || self.lacks_ours(view)
-            || self.lacks(&round.view)
+            || self.lacks_local_ops(view)
+            || self.lacks_data(&round.view)
             || self.lacks_records(&round.view)
             || (round.contents.listed && self.has_newer_records(view))
     }
 
     /// Records that data was merged. This distinguishes a long exchange from one that makes no progress.
-    pub fn progressed(&mut self) {
+    pub fn record_progress(&mut self) {
         self.idle_continuations = 0;
     }
 
@@ -292,12 +292,12 @@ impl Peer {
             && outgoing.number == delta
             && outgoing.resume(next, now)
         {
-            self.known.window.note_acknowledged(now);
+            self.known.window.record_ack(now);
             self.idle_continuations = 0;
         }
     }
 
-    fn stage(
+    fn stage_delta_part(
         &mut self,
         number: u64,
         vector: &VersionVector,
@@ -305,21 +305,21 @@ impl Peer {
         now: Tick,
     ) -> Result<Option<ReceivedDelta>, Reject> {
         if self.known.staging.as_ref().is_none_or(|staging| staging.number != number) {
-            self.unstage();
+            self.discard_staged_delta();
             self.known.staging = Some(IncomingDelta::new(number, vector.clone(), now));
         }
         let Some(staging) = self.known.staging.as_mut() else {
             return Ok(None);
         };
-        match staging.take(vector, part, now) {
-            Ok(PartOutcome::Last) => Ok(self.known.staging.take().map(IncomingDelta::complete)),
+        match staging.stage_part(vector, part, now) {
+            Ok(PartOutcome::Last) => Ok(self.known.staging.take().map(IncomingDelta::into_delta)),
             Ok(PartOutcome::Part) => {
                 self.idle_continuations = 0;
                 Ok(staging.premature_delta())
             }
             Ok(PartOutcome::Nothing) => Ok(None),
             Err(reject) => {
-                self.unstage();
+                self.discard_staged_delta();
                 Err(reject)
             }
         }

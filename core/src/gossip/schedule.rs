@@ -25,7 +25,7 @@ pub const PUSH_PEERS: usize = 8;
 pub const BATCHED_PUSH_DELAY: Duration = Duration::from_secs(2);
 /// While the cluster status is being viewed, each peer is contacted at least this often.
 const WATCH_INTERVAL: Duration = Duration::from_secs(4);
-/// The most rounds that may be open at the same time.
+/// The maximum number of concurrent rounds.
 pub const MAX_OPEN_ROUNDS: usize = 64;
 
 /// The reason why the replica wants to be woken.
@@ -70,7 +70,7 @@ impl Gossip {
             next_exchange: 0,
             rng: ChaCha8Rng::from_seed(seed),
         };
-        gossip.next_interval = now.after(gossip.jittered(config.interval / 2));
+        gossip.next_interval = now.after(gossip.add_jitter(config.interval / 2));
         gossip
     }
 
@@ -91,7 +91,7 @@ impl Gossip {
 
     /// Returns true if merged changes must be pushed on. With this many peers, the author of a change cannot push it
     /// to all of them.
-    pub fn relays(&self) -> bool {
+    pub fn must_relay(&self) -> bool {
         self.peers.len() > PUSH_PEERS
     }
 
@@ -117,7 +117,7 @@ impl Gossip {
     ///
     /// `awaited` means that a caller is waiting for a change to replicate. The result then includes peers that
     /// received the change only in a reply, because they would otherwise not acknowledge it until the next heartbeat.
-    pub fn due(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
+    pub fn due_peers(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let config = &view.config.gossip;
         let mut due = Vec::new();
         if self.push_at.is_some_and(|at| at <= now) {
@@ -126,14 +126,14 @@ impl Gossip {
             self.stats.pushes += due.len() as u64;
         }
         if self.next_interval <= now {
-            self.next_interval = now.after(self.jittered(config.interval));
-            for node in self.choose(config.fanout, now) {
-                if !self.skips(node, view, record_digest, now) {
+            self.next_interval = now.after(self.add_jitter(config.interval));
+            for node in self.choose_peers(config.fanout, now) {
+                if !self.can_skip_round(node, view, record_digest, now) {
                     due.push(node);
                 }
             }
         }
-        let urgent = self.peers.values().filter(|peer| peer.urgent && peer.is_free(now));
+        let urgent = self.peers.values().filter(|peer| peer.urgent && peer.can_open_round(now));
         due.extend(urgent.map(|peer| peer.node));
         due.sort_unstable();
         due.dedup();
@@ -174,7 +174,7 @@ impl Gossip {
 
     /// Records that the reply to an open round has arrived. Returns the peer, the nonce of our request and the time when it was
     /// sent. From now on the round cannot time out, however long the disk takes.
-    pub fn replied(&mut self, exchange: ExchangeId) -> Option<(NodeId, Nonce, Tick)> {
+    pub fn record_reply(&mut self, exchange: ExchangeId) -> Option<(NodeId, Nonce, Tick)> {
         let node = self.in_flight(exchange)?;
         let flight = self.peers.get_mut(&node)?.open_round.as_mut()?;
         flight.until = Tick(u64::MAX);
@@ -187,10 +187,10 @@ impl Gossip {
         let flight = peer.open_round.take_if(|flight| flight.exchange == exchange)?;
         peer.acknowledge_arrivals(&flight.contents);
         if !peer.known.records_listed {
-            peer.presume_records(flight.contents.records.iter().copied()); // Otherwise the peer lists its records.
+            peer.assume_records_delivered(flight.contents.records.iter().copied()); // Otherwise the peer lists its records.
         }
         if peer.known.outgoing.is_none() {
-            peer.known.window.note_acknowledged(now); // The parts of a delta are acknowledged individually.
+            peer.known.window.record_ack(now); // The parts of a delta are acknowledged individually.
         }
         peer.stats.failures = 0;
         peer.stats.round_trip = Some(now.since(flight.sent));
@@ -200,20 +200,20 @@ impl Gossip {
     }
 
     /// Ends a round that failed. The pause before the next one grows with each failure, up to the heartbeat.
-    pub fn failed(&mut self, node: NodeId, config: &GossipConfig, now: Tick) {
+    pub fn fail_round(&mut self, node: NodeId, config: &GossipConfig, now: Tick) {
         self.stats.rounds_failed += 1;
         let failures = self.peers.get(&node).map_or(0, |peer| peer.stats.failures);
         // A peer that has just restarted may reject a request as stale. Failures from before its last message must not delay the
         // confirmation of a marked database.
         let confirming = self.peers.get(&node).filter(|peer| peer.can_clear_mark);
-        let doublings = confirming.map_or(failures, Peer::failures_unheard);
+        let doublings = confirming.map_or(failures, Peer::failures_since_contact);
         let backoff = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
-        let backoff = mutate!(BackoffWithoutEnd, self.jittered(backoff), {
-            if failures >= 2 { Duration::from_secs(3600) } else { self.jittered(backoff) }
+        let backoff = mutate!(BackoffWithoutEnd, self.add_jitter(backoff), {
+            if failures >= 2 { Duration::from_secs(3600) } else { self.add_jitter(backoff) }
         });
         if let Some(peer) = self.peers.get_mut(&node) {
             let waited = peer.open_round.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
-            peer.note_wait(waited);
+            peer.record_wait(waited);
             if waited > config.round_timeout / 2 {
                 peer.known.window.shrink();
             }
@@ -221,12 +221,12 @@ impl Gossip {
             peer.known.list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
             peer.not_before = now.after(backoff);
-            peer.step_back();
+            peer.rewind_outgoing();
         }
     }
 
     /// The peers whose open round has timed out.
-    pub fn overdue(&self, now: Tick) -> Vec<NodeId> {
+    pub fn timed_out_peers(&self, now: Tick) -> Vec<NodeId> {
         let is_overdue = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|flight| flight.until <= now);
         self.peers.values().filter(is_overdue).map(|peer| peer.node).collect()
     }
@@ -235,14 +235,15 @@ impl Gossip {
     /// contacts no peer twice within `interval`.
     pub fn contact_lagging(&mut self, lags: impl Fn(&Peer) -> bool, interval: Duration, now: Tick) {
         let open = self.peers.values().filter(|peer| peer.open_round.is_some() || peer.urgent).count();
-        let is_due = |peer: &&mut Peer| peer.is_free(now) && peer.is_reachable() && peer.is_quiet_for(interval, now);
+        let is_due =
+            |peer: &&mut Peer| peer.can_open_round(now) && peer.is_reachable() && peer.is_quiet_for(interval, now);
         let due = self.peers.values_mut().filter(|peer| lags(peer)).filter(is_due);
         due.take(PUSH_PEERS.saturating_sub(open)).for_each(|peer| peer.urgent = true);
     }
 
     /// Contacts each peer at least once per [`WATCH_INTERVAL`], even if it is unreachable. Called while the cluster
     /// status is being viewed.
-    pub fn watch(&mut self, now: Tick) {
+    pub fn poll_all_peers(&mut self, now: Tick) {
         for peer in self.peers.values_mut().filter(|peer| !peer.is_reachable()) {
             (peer.urgent, peer.not_before) = (true, peer.not_before.min(now.after(WATCH_INTERVAL)));
         }
@@ -266,7 +267,7 @@ impl Gossip {
     }
 
     /// Selects random peers to ask now. Peers that answered last time come first.
-    pub fn ask_now(&mut self, count: usize) -> Vec<NodeId> {
+    pub fn select_peers_to_query(&mut self, count: usize) -> Vec<NodeId> {
         let mut candidates: Vec<(u32, NodeId)> = self.peers.values().map(|p| (p.stats.failures, p.node)).collect();
         self.shuffle(&mut candidates);
         candidates.sort_by_key(|(failures, _)| *failures);
@@ -277,11 +278,11 @@ impl Gossip {
         let mut targets: Vec<NodeId> = Vec::new();
         let awaited = trigger(Mutant::PresumedIsNotAsked, awaited);
         let owes_ack = |peer: &Peer| {
-            !peer.acknowledged(view.cells.vector(), view.entries.arrivals_end())
-                || !peer.has_audit_entries(view.recent_audit.last())
+            !peer.has_acknowledged(view.cells.vector(), view.entries.arrivals_end())
+                || !peer.has_audit_entries(view.recent_audit.last_number())
         };
         let lacks = |peer: &&mut Peer| {
-            peer.lacks(view) || peer.known.record_digest != Some(record_digest) || (awaited && owes_ack(peer))
+            peer.lacks_data(view) || peer.known.record_digest != Some(record_digest) || (awaited && owes_ack(peer))
         };
         for peer in self.peers.values_mut().filter(lacks) {
             if peer.open_round.is_some() {
@@ -296,9 +297,9 @@ impl Gossip {
     }
 
     /// Selects random peers with which a round may be opened.
-    fn choose(&mut self, count: usize, now: Tick) -> Vec<NodeId> {
+    fn choose_peers(&mut self, count: usize, now: Tick) -> Vec<NodeId> {
         let mut free: Vec<NodeId> =
-            self.peers.values().filter(|peer| peer.is_free(now)).map(|peer| peer.node).collect();
+            self.peers.values().filter(|peer| peer.can_open_round(now)).map(|peer| peer.node).collect();
         self.shuffle(&mut free);
         free.truncate(count.max(1));
         free
@@ -306,7 +307,7 @@ impl Gossip {
 
     /// Returns true if this peer needs no round in this interval, because it has the same data and was in contact
     /// within the heartbeat.
-    fn skips(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
+    fn can_skip_round(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
         let quiet = |peer: &Peer| trigger(Mutant::HeartbeatNever, peer.is_quiet_for(heartbeat, now));
         let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_contact_since_doubt();
@@ -320,7 +321,7 @@ impl Gossip {
     }
 
     /// Changes a duration by up to ten per cent, so that nodes that started together do not stay in step.
-    fn jittered(&mut self, span: Duration) -> Duration {
+    fn add_jitter(&mut self, span: Duration) -> Duration {
         let per_mille = 900 + self.rng.next_u32() % 201;
         span * per_mille / 1000
     }
@@ -336,20 +337,20 @@ impl Gossip {
 impl Peer {
     /// Contacts the peer as soon as possible, even after a failure. If `lacks_records` is set, the message lists our record
     /// versions, so that the peer sends the records that we lack.
-    pub fn ask_soon(&mut self, lacks_records: bool, now: Tick) {
+    pub fn schedule_urgent_round(&mut self, lacks_records: bool, now: Tick) {
         self.urgent = true;
         self.not_before = now;
         self.known.list_sent &= !lacks_records;
     }
 
     /// Returns true if a round with this peer may be opened now.
-    pub fn is_free(&self, now: Tick) -> bool {
+    pub fn can_open_round(&self, now: Tick) -> bool {
         self.open_round.is_none() && self.not_before <= now
     }
 
-    fn step_back(&mut self) {
+    fn rewind_outgoing(&mut self) {
         if let Some(outgoing) = self.known.outgoing.as_mut() {
-            outgoing.step_back();
+            outgoing.rewind_last_part();
         }
     }
 }

@@ -29,12 +29,12 @@ impl SendWindow {
     }
 
     /// Records that a message had more data to send than fitted.
-    pub fn note_filled(&mut self, round_timeout: Duration, now: Tick) {
+    pub fn record_full(&mut self, round_timeout: Duration, now: Tick) {
         self.filled.get_or_insert((now, round_timeout));
     }
 
     /// Resizes the window by the time that a full message took to arrive.
-    pub fn note_acknowledged(&mut self, now: Tick) {
+    pub fn record_ack(&mut self, now: Tick) {
         match self.filled.take().map(|(sent, timeout)| (now.since(sent), timeout)) {
             Some((taken, timeout)) if taken < timeout / 4 => self.bytes = (self.bytes * 2).min(MAX_PART_BYTES),
             Some((taken, timeout)) if taken > timeout / 2 => self.shrink(),

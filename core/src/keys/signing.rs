@@ -69,7 +69,7 @@ pub struct RotationContext<'a> {
 ///   token that it may have signed has expired by every clock within the allowed drift.
 /// * A key that is older than `key_lifetime`, or published in the future, gets a successor.
 /// * Keys of an algorithm that the configuration no longer names sign no more.
-pub fn advance(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
+pub fn due_steps(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
     let algorithm = context.algorithm;
     let (obsolete, remaining): (Vec<_>, Vec<_>) =
         keys_for(keys, algorithm).partition(|key| is_obsolete(key, context));
@@ -78,19 +78,19 @@ pub fn advance(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
         steps.extend(remaining.into_iter().filter_map(|key| phase_out(key, context)));
         return steps;
     }
-    let active = active(&remaining);
+    let active = newest_active_key(&remaining);
     let upcoming = remaining.iter().copied().filter(|key| key.published.stage == KeyStage::Upcoming);
     let upcoming = oldest_first(upcoming);
 
-    steps.extend(upcoming.iter().filter_map(|key| acknowledge(key, context)));
+    steps.extend(upcoming.iter().filter_map(|key| plan_acknowledgement(key, context)));
     let surplus = remaining.iter().copied().filter(|key| {
         key.published.stage == KeyStage::Active && active.is_some_and(|active| active.kid() != key.kid())
     });
-    steps.extend(surplus.map(|key| retire(key, context)));
+    steps.extend(surplus.map(|key| plan_retirement(key, context)));
 
     match (active, upcoming.iter().find(|key| may_activate(key, active.is_some(), context))) {
         (Some(active), Some(successor)) => {
-            steps.extend([retire(active, context), KeyStep::Activate(successor.kid())])
+            steps.extend([plan_retirement(active, context), KeyStep::Activate(successor.kid())])
         }
         (None, Some(first)) => steps.push(KeyStep::Activate(first.kid())),
         (_, None) => {}
@@ -113,7 +113,7 @@ pub fn max_keys(algorithm: JwsAlgorithm) -> usize {
 }
 
 /// Plans a manual rotation: generates a key now, unless one is already upcoming or the key limit is reached.
-pub fn rotate(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<KeyStep> {
+pub fn plan_rotation(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<KeyStep> {
     let is_under_way = keys_for(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
     let has_room = keys_for(keys, algorithm).count() < max_keys(algorithm);
     (!is_under_way && has_room).then_some(KeyStep::Mint(algorithm))
@@ -125,7 +125,7 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
         keys.iter_mut().filter(|key| *key.published.kid == *kid).for_each(change);
     };
     mutate!(KidReused, {
-        if matches!(step, KeyStep::Mint(_)) && revive(keys) {
+        if matches!(step, KeyStep::Mint(_)) && reuse_retired_key(keys) {
             return true;
         }
     });
@@ -143,7 +143,7 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
 }
 
 /// Turns a retired key into an upcoming one again, as the mutant `KidReused` does; false if there is none.
-fn revive(keys: &mut [OwnKey]) -> bool {
+fn reuse_retired_key(keys: &mut [OwnKey]) -> bool {
     let old = keys.iter_mut().find(|key| matches!(key.published.stage, KeyStage::Retiring(_)));
     old.map(|old| old.published.stage = KeyStage::Upcoming).is_some()
 }
@@ -151,7 +151,7 @@ fn revive(keys: &mut [OwnKey]) -> bool {
 /// The key that signs with an algorithm: the active key, if there is one.
 pub fn active_key(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<&OwnKey> {
     let remaining = keys_for(keys, algorithm).collect::<Vec<_>>();
-    active(&remaining)
+    newest_active_key(&remaining)
 }
 
 impl OwnKey {
@@ -203,7 +203,7 @@ fn keys_for(keys: &[OwnKey], algorithm: JwsAlgorithm) -> impl Iterator<Item = &O
 }
 
 /// The key that signs. If several are active, it is the newest, and the others are surplus.
-fn active<'a>(remaining: &[&'a OwnKey]) -> Option<&'a OwnKey> {
+fn newest_active_key<'a>(remaining: &[&'a OwnKey]) -> Option<&'a OwnKey> {
     let active = remaining.iter().copied().filter(|key| key.published.stage == KeyStage::Active);
     active.max_by_key(|key| (key.published.published, key.kid()))
 }
@@ -219,7 +219,7 @@ fn is_obsolete(key: &OwnKey, context: &RotationContext<'_>) -> bool {
     is_retired || (context.is_withdrawn)(&key.published.kid)
 }
 
-fn acknowledge(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
+fn plan_acknowledgement(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
     let is_known = (context.peers_know)(&key.published.kid);
     let since = is_known.then_some(context.now.tick);
     (is_known != key.acknowledged.is_some()).then(|| KeyStep::Acknowledge(key.kid(), since))
@@ -231,7 +231,7 @@ fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>)
     enforce(Mutant::SignBeforePublish, known)
 }
 
-fn retire(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
+fn plan_retirement(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
     mutate!(KeyForgottenEarly, { return KeyStep::Retire(key.kid(), context.now.wall) });
     let last = context.now.wall.after(MAX_ACCESS_TTL);
     // The last token must have expired on every clock within the allowed drift.
@@ -242,7 +242,7 @@ fn retire(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
 fn phase_out(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
     match key.published.stage {
         KeyStage::Upcoming => Some(KeyStep::Forget(key.kid())),
-        KeyStage::Active => Some(retire(key, context)),
+        KeyStage::Active => Some(plan_retirement(key, context)),
         KeyStage::Retiring(_) => None,
     }
 }
@@ -263,4 +263,6 @@ impl fmt::Debug for OwnKey {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{RotationContext as Surroundings, active_key as signing};
+pub use self::{
+    RotationContext as Surroundings, active_key as signing, due_steps as advance, plan_rotation as rotate,
+};

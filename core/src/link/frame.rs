@@ -19,7 +19,7 @@ pub(super) type Mac = [u8; MAC_BYTES];
 
 /// The result of a handshake, as sent by the responder. The codes and names are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Status {
+pub enum HandshakeStatus {
     /// The link is open.
     Ok,
     /// The hello, or the answer, has a version or a status that this build does not know.
@@ -34,35 +34,35 @@ pub enum Status {
     MacMismatch,
 }
 
-impl Status {
+impl HandshakeStatus {
     /// All statuses. Each is encoded as its index plus one, so that a zero byte is never a valid status.
-    pub const ALL: [Status; 6] = [
-        Status::Ok,
-        Status::UnknownCommand,
-        Status::ClusterMismatch,
-        Status::DirectionalRule,
-        Status::AuthRequired,
-        Status::MacMismatch,
+    pub const ALL: [HandshakeStatus; 6] = [
+        HandshakeStatus::Ok,
+        HandshakeStatus::UnknownCommand,
+        HandshakeStatus::ClusterMismatch,
+        HandshakeStatus::DirectionalRule,
+        HandshakeStatus::AuthRequired,
+        HandshakeStatus::MacMismatch,
     ];
 
     /// The stable name in logs and metrics of both sides.
     pub fn name(self) -> &'static str {
         match self {
-            Status::Ok => "ok",
-            Status::UnknownCommand => "unknown_command",
-            Status::ClusterMismatch => "cluster_mismatch",
-            Status::DirectionalRule => "directional_rule",
-            Status::AuthRequired => "auth_required",
-            Status::MacMismatch => "mac_mismatch",
+            HandshakeStatus::Ok => "ok",
+            HandshakeStatus::UnknownCommand => "unknown_command",
+            HandshakeStatus::ClusterMismatch => "cluster_mismatch",
+            HandshakeStatus::DirectionalRule => "directional_rule",
+            HandshakeStatus::AuthRequired => "auth_required",
+            HandshakeStatus::MacMismatch => "mac_mismatch",
         }
     }
 
-    fn byte(self) -> u8 {
+    fn to_byte(self) -> u8 {
         self as u8 + 1
     }
 }
 
-impl fmt::Display for Status {
+impl fmt::Display for HandshakeStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -99,18 +99,18 @@ impl Hello {
 }
 
 /// The frame that answers a hello, still without a MAC.
-pub(super) fn answer(status: Status, incarnation: Incarnation) -> HandshakeFrame {
+pub(super) fn reply_frame(status: HandshakeStatus, incarnation: Incarnation) -> HandshakeFrame {
     let mut frame = [0; FRAME_BYTES];
     frame[0] = VERSION;
-    frame[1] = status.byte();
+    frame[1] = status.to_byte();
     frame[56..64].copy_from_slice(&incarnation.0.to_be_bytes());
     frame
 }
 
 /// The status in an answer. A status that this build does not know is a refusal.
-pub(super) fn read_status(answer: &HandshakeFrame) -> Status {
-    let known = Status::ALL.into_iter().find(|status| status.byte() == answer[1]);
-    known.filter(|_| answer[0] == VERSION).unwrap_or(Status::UnknownCommand)
+pub(super) fn read_status(answer: &HandshakeFrame) -> HandshakeStatus {
+    let known = HandshakeStatus::ALL.into_iter().find(|status| status.to_byte() == answer[1]);
+    known.filter(|_| answer[0] == VERSION).unwrap_or(HandshakeStatus::UnknownCommand)
 }
 
 pub(super) fn read_incarnation(frame: &HandshakeFrame) -> Incarnation {
@@ -118,7 +118,7 @@ pub(super) fn read_incarnation(frame: &HandshakeFrame) -> Incarnation {
 }
 
 /// Splits a frame into the bytes that the MAC covers, and the MAC.
-pub(super) fn split(frame: &HandshakeFrame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
+pub(super) fn split_mac(frame: &HandshakeFrame) -> (&[u8; FRAME_BYTES - MAC_BYTES], &Mac) {
     let (payload, mac) = frame.split_first_chunk().expect("a frame is longer than its code");
     (payload, mac.try_into().expect("the code is the rest"))
 }

@@ -1,13 +1,13 @@
 //! The replica link handshake: the initiator sends a hello, and the responder verifies it and replies.
 
-use super::frame::{self, HandshakeFrame, Hello, Status};
+use super::frame::{self, HandshakeFrame, HandshakeStatus, Hello};
 use super::secret::{Direction, Secret, SecretProof, Secrets};
 use crate::crdt::{Incarnation, NodeId};
 use crate::mutants::{Mutant, trigger};
 
 /// One end of a TLS session in which both sides proved their identities.
 #[derive(Clone, Copy)]
-pub struct Party<'a> {
+pub struct HandshakeParty<'a> {
     /// The secrets that this node knows.
     pub secrets: &'a Secrets,
     /// The id of its cluster.
@@ -33,29 +33,32 @@ pub struct AuthenticatedPeer {
 }
 
 /// The initiator's state while it waits for the reply.
-pub struct Initiator<'a>(Party<'a>);
+pub struct Initiator<'a>(HandshakeParty<'a>);
 
-impl<'a> Party<'a> {
+impl<'a> HandshakeParty<'a> {
     /// Returns true if `own` opens the link to `peer`. Only the node with the lower id does, so that two nodes share one
     /// link.
-    pub fn calls(own: NodeId, peer: NodeId) -> bool {
+    pub fn is_initiator(own: NodeId, peer: NodeId) -> bool {
         own < peer
     }
 
     /// Returns the hello frame and the state that awaits the reply. The initiator authenticates first, so the
     /// responder reveals nothing to an unauthenticated peer.
     pub fn hello(self) -> (HandshakeFrame, Initiator<'a>) {
-        let Party { secrets, cluster, own, incarnation, peer, exporter } = self;
+        let HandshakeParty { secrets, cluster, own, incarnation, peer, exporter } = self;
         let hello = Hello { cluster, from: own, to: peer, incarnation };
         (secrets.sign(Direction::Hello, &exporter, hello.to_frame()), Initiator(self))
     }
 
     /// Checks a hello. Returns the answer to send, and the peer or the reason for the refusal. A refusal carries no
     /// MAC.
-    pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<AuthenticatedPeer, Status>) {
+    pub fn respond_to_hello(
+        self,
+        hello: &HandshakeFrame,
+    ) -> (HandshakeFrame, Result<AuthenticatedPeer, HandshakeStatus>) {
         match self.verify_hello(hello) {
             Ok((incarnation, secret)) => {
-                let frame = frame::answer(Status::Ok, self.incarnation);
+                let frame = frame::reply_frame(HandshakeStatus::Ok, self.incarnation);
                 let frame = match secret {
                     // Answers with the secret that the peer used, since during a change of secrets it may not know the
                     // other one.
@@ -64,18 +67,18 @@ impl<'a> Party<'a> {
                 };
                 (frame, Ok(AuthenticatedPeer { incarnation, proof: SecretProof::from_secret(secret) }))
             }
-            Err(status) => (frame::answer(status, Incarnation(0)), Err(status)),
+            Err(status) => (frame::reply_frame(status, Incarnation(0)), Err(status)),
         }
     }
 
-    fn verify_hello(&self, frame: &HandshakeFrame) -> Result<(Incarnation, Option<&'a Secret>), Status> {
-        let hello = Hello::read(frame).ok_or(Status::UnknownCommand)?;
+    fn verify_hello(&self, frame: &HandshakeFrame) -> Result<(Incarnation, Option<&'a Secret>), HandshakeStatus> {
+        let hello = Hello::read(frame).ok_or(HandshakeStatus::UnknownCommand)?;
         if hello.cluster != self.cluster {
-            return Err(Status::ClusterMismatch);
+            return Err(HandshakeStatus::ClusterMismatch);
         }
         let ids_differ = trigger(Mutant::LinkIdsUnread, (hello.from, hello.to) != (self.peer, self.own));
-        if ids_differ || !Party::calls(self.peer, self.own) {
-            return Err(Status::DirectionalRule);
+        if ids_differ || !HandshakeParty::is_initiator(self.peer, self.own) {
+            return Err(HandshakeStatus::DirectionalRule);
         }
         let secret = self.secrets.verify_frame(Direction::Hello, &self.exporter, frame)?;
         Ok((hello.incarnation, secret))
@@ -87,10 +90,10 @@ impl Initiator<'_> {
     ///
     /// # Errors
     /// Returns the status with which the responder refused, or the reason why its MAC was rejected.
-    pub fn take(self, answer: &HandshakeFrame) -> Result<AuthenticatedPeer, Status> {
+    pub fn verify_reply(self, answer: &HandshakeFrame) -> Result<AuthenticatedPeer, HandshakeStatus> {
         let Initiator(party) = self;
         match frame::read_status(answer) {
-            Status::Ok => {
+            HandshakeStatus::Ok => {
                 let secret = party.secrets.verify_frame(Direction::Answer, &party.exporter, answer)?;
                 Ok(AuthenticatedPeer {
                     incarnation: frame::read_incarnation(answer),

@@ -1,8 +1,8 @@
 //! The handshake of the replica link: one frame each way, in which both sides prove that they know the shared secret. This module opens no
 //! connection and does no TLS. The caller passes in the exporter value of the TLS session.
 //!
-//! The node with the lower ID initiates: [`Party::hello`] builds its frame, and [`Initiator::take`] verifies the
-//! reply. The responder calls [`Party::answer`]. TLS has already authenticated both nodes; the secret is an
+//! The node with the lower ID initiates: [`HandshakeParty::hello`] builds its frame, and [`Initiator::verify_reply`] verifies the
+//! reply. The responder calls [`HandshakeParty::respond_to_hello`]. TLS has already authenticated both nodes; the secret is an
 //! additional factor.
 
 mod frame;
@@ -11,15 +11,16 @@ mod redial;
 mod request;
 mod secret;
 
-pub use frame::{FRAME_BYTES, HandshakeFrame, Status};
-pub use handshake::{AuthenticatedPeer, Initiator, Party};
+pub use frame::{FRAME_BYTES, HandshakeFrame, HandshakeStatus};
+pub use handshake::{AuthenticatedPeer, HandshakeParty, Initiator};
 pub use redial::{MAX_BACKOFF, reconnect_delay};
 pub use request::{HEADER_BYTES, RequestProof, RequestTarget, UNKNOWN_RECIPIENT, VerifiedRequest};
-pub use secret::{InvalidSecret, MIN_SECRET_BYTES, Mode, Secret, SecretProof, Secrets};
+pub use secret::{InvalidSecret, MIN_SECRET_BYTES, Secret, SecretMode, SecretProof, Secrets};
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    AuthenticatedPeer as Met, InvalidSecret as SecretFlaw, MAX_BACKOFF as MAX_PAUSE, RequestProof as Asked,
-    RequestTarget as Place, UNKNOWN_RECIPIENT as NO_NAME, VerifiedRequest as Admitted, reconnect_delay as pause,
+    AuthenticatedPeer as Met, HandshakeParty as Party, HandshakeStatus as Status, InvalidSecret as SecretFlaw,
+    MAX_BACKOFF as MAX_PAUSE, RequestProof as Asked, RequestTarget as Place, SecretMode as Mode,
+    UNKNOWN_RECIPIENT as NO_NAME, VerifiedRequest as Admitted, reconnect_delay as pause,
 };

@@ -1,11 +1,11 @@
-//! The proof of the link secret for frames that are sent over HTTP. A request header carries it, and is checked before the body is read.
-//! The response has such a header too.
+//! Authenticates replication frames that are sent over HTTP. A header in each request and response proves knowledge
+//! of the link secret. The request's header is verified before its body is read.
 
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use super::frame::{MAC_BYTES, Mac, Status};
-use super::secret::{Direction, Mode, Secret, Secrets};
+use super::frame::{HandshakeStatus, MAC_BYTES, Mac};
+use super::secret::{Direction, Secret, SecretMode, Secrets};
 
 /// Length of the request header: the SHA-256 of the body, then the message authentication code.
 pub const HEADER_BYTES: usize = 32 + MAC_BYTES;
@@ -52,7 +52,7 @@ impl Secrets {
     /// The proof for a request with this body; `None` if this node uses no link secret.
     pub fn sign_request(&self, target: RequestTarget<'_>, body: &[u8]) -> Option<RequestProof> {
         let digest = Sha256::digest(body).into();
-        let mac = self.accepted().next()?.mac(Direction::Request, &NO_EXPORTER, &target.mac_input(&digest));
+        let mac = self.accepted_secrets().next()?.mac(Direction::Request, &NO_EXPORTER, &target.mac_input(&digest));
         let mut header = [0; HEADER_BYTES];
         header[..32].copy_from_slice(&digest);
         header[32..].copy_from_slice(&mac);
@@ -62,23 +62,32 @@ impl Secrets {
     /// Checks the header of a request to this destination. Returns `None` if the header proves nothing and the secret is not required.
     ///
     /// # Errors
-    /// Only where the secret is required: [`Status::AuthRequired`] without a header, [`Status::MacMismatch`] for a header with a wrong
+    /// Only where the secret is required: [`HandshakeStatus::AuthRequired`] without a header, [`HandshakeStatus::MacMismatch`] for a header with a wrong
     /// code.
-    pub fn admit(&self, target: RequestTarget<'_>, header: Option<&[u8]>) -> Result<Option<VerifiedRequest>, Status> {
-        let admitted = header.ok_or(Status::AuthRequired).and_then(|header| self.verify_header(target, header));
+    pub fn verify_request(
+        &self,
+        target: RequestTarget<'_>,
+        header: Option<&[u8]>,
+    ) -> Result<Option<VerifiedRequest>, HandshakeStatus> {
+        let admitted =
+            header.ok_or(HandshakeStatus::AuthRequired).and_then(|header| self.verify_header(target, header));
         match admitted {
             Ok(admitted) => Ok(Some(admitted)),
-            Err(status) if self.mode() == Mode::Required => Err(status),
+            Err(status) if self.mode() == SecretMode::Required => Err(status),
             Err(_) => Ok(None),
         }
     }
 
-    fn verify_header(&self, target: RequestTarget<'_>, header: &[u8]) -> Result<VerifiedRequest, Status> {
-        let header: &[u8; HEADER_BYTES] = header.try_into().map_err(|_| Status::MacMismatch)?;
+    fn verify_header(&self, target: RequestTarget<'_>, header: &[u8]) -> Result<VerifiedRequest, HandshakeStatus> {
+        let header: &[u8; HEADER_BYTES] = header.try_into().map_err(|_| HandshakeStatus::MacMismatch)?;
         let (digest, mac) = header.split_first_chunk::<32>().expect("a header is longer");
         let mac = mac.try_into().expect("the code is the rest");
         let secret = self.find_signer(Direction::Request, &NO_EXPORTER, &target.mac_input(digest), mac);
-        Ok(VerifiedRequest { digest: *digest, mac: *mac, secret: secret.ok_or(Status::MacMismatch)?.clone() })
+        Ok(VerifiedRequest {
+            digest: *digest,
+            mac: *mac,
+            secret: secret.ok_or(HandshakeStatus::MacMismatch)?.clone(),
+        })
     }
 }
 
@@ -90,8 +99,8 @@ impl VerifiedRequest {
 
     /// The header of the response. It is made with the secret that the request used, and is valid only for this response to this
     /// request.
-    pub fn sign_response(&self, answer: &[u8]) -> [u8; MAC_BYTES] {
-        self.secret.mac(Direction::Response, &self.mac, &Sha256::digest(answer))
+    pub fn sign_response(&self, response: &[u8]) -> [u8; MAC_BYTES] {
+        self.secret.mac(Direction::Response, &self.mac, &Sha256::digest(response))
     }
 }
 
@@ -104,16 +113,16 @@ impl RequestProof {
     /// Checks the header of a response.
     ///
     /// # Errors
-    /// Only where the secret is required: [`Status::AuthRequired`] without a header, [`Status::MacMismatch`] for a header with a wrong
+    /// Only where the secret is required: [`HandshakeStatus::AuthRequired`] without a header, [`HandshakeStatus::MacMismatch`] for a header with a wrong
     /// code.
-    pub fn check(&self, header: Option<&[u8]>, answer: &[u8]) -> Result<(), Status> {
-        if self.secrets.mode() != Mode::Required {
+    pub fn verify_response(&self, header: Option<&[u8]>, response: &[u8]) -> Result<(), HandshakeStatus> {
+        if self.secrets.mode() != SecretMode::Required {
             return Ok(());
         }
-        let presented = header.ok_or(Status::AuthRequired)?;
+        let presented = header.ok_or(HandshakeStatus::AuthRequired)?;
         let (_, mac) = self.header.split_last_chunk::<32>().expect("a header is longer");
-        let digest = Sha256::digest(answer);
+        let digest = Sha256::digest(response);
         let is_signer = |secret: &Secret| secret.mac(Direction::Response, mac, &digest)[..].ct_eq(presented).into();
-        self.secrets.accepted().any(is_signer).then_some(()).ok_or(Status::MacMismatch)
+        self.secrets.accepted_secrets().any(is_signer).then_some(()).ok_or(HandshakeStatus::MacMismatch)
     }
 }

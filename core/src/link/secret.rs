@@ -6,7 +6,7 @@ use std::fmt;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use super::frame::{self, HandshakeFrame, MAC_BYTES, Mac, Status};
+use super::frame::{self, HandshakeFrame, HandshakeStatus, MAC_BYTES, Mac};
 use crate::mutants::mutate;
 
 /// The minimum length of a secret. A shorter one might be guessed.
@@ -21,7 +21,7 @@ pub struct Secret(Zeroizing<[u8; 32]>);
 
 /// Whether peers have to prove the secret.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mode {
+pub enum SecretMode {
     /// The secret is neither proved nor checked.
     #[default]
     Off,
@@ -35,7 +35,7 @@ pub enum Mode {
 /// downtime.
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
-    mode: Mode,
+    mode: SecretMode,
     current: Option<Secret>,
     previous: Option<Secret>,
 }
@@ -93,7 +93,7 @@ impl Secret {
 
     /// Puts a MAC into the frame.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
-        let (payload, _) = frame::split(&frame);
+        let (payload, _) = frame::split_mac(&frame);
         frame::with_mac(frame, &self.mac(direction, exporter, payload))
     }
 
@@ -136,11 +136,15 @@ impl Secrets {
     ///
     /// # Errors
     /// [`InvalidSecret::Missing`] or [`InvalidSecret::Same`].
-    pub fn new(mode: Mode, current: Option<Secret>, previous: Option<Secret>) -> Result<Secrets, InvalidSecret> {
+    pub fn new(
+        mode: SecretMode,
+        current: Option<Secret>,
+        previous: Option<Secret>,
+    ) -> Result<Secrets, InvalidSecret> {
         match (&current, &previous) {
             (Some(current), Some(previous)) if current.equals(previous) => Err(InvalidSecret::Same),
             (None, Some(_)) => Err(InvalidSecret::Missing),
-            (None, None) if mode != Mode::Off => Err(InvalidSecret::Missing),
+            (None, None) if mode != SecretMode::Off => Err(InvalidSecret::Missing),
             _ => Ok(Secrets { mode, current, previous }),
         }
     }
@@ -149,16 +153,18 @@ impl Secrets {
     pub fn still_accepts(&self, proof: SecretProof) -> bool {
         mutate!(WithdrawnSecretKept, { return true });
         match (self.mode, proof.0) {
-            (Mode::Off, _) | (Mode::Permissive, None) => true,
+            (SecretMode::Off, _) | (SecretMode::Permissive, None) => true,
 
-            (Mode::Required, None) => false,
-            (Mode::Permissive | Mode::Required, Some(_)) => self.accepted().any(|secret| secret.proof() == proof),
+            (SecretMode::Required, None) => false,
+            (SecretMode::Permissive | SecretMode::Required, Some(_)) => {
+                self.accepted_secrets().any(|secret| secret.proof() == proof)
+            }
         }
     }
 
     /// Puts a MAC into the frame, made with the current secret. Changes nothing if there is no secret.
     pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
-        match self.accepted().next() {
+        match self.accepted_secrets().next() {
             Some(secret) => secret.sign(direction, exporter, frame),
             None => frame,
         }
@@ -170,17 +176,17 @@ impl Secrets {
         direction: Direction,
         exporter: &[u8; 32],
         frame: &HandshakeFrame,
-    ) -> Result<Option<&Secret>, Status> {
-        let (payload, presented) = frame::split(frame);
+    ) -> Result<Option<&Secret>, HandshakeStatus> {
+        let (payload, presented) = frame::split_mac(frame);
         match self.mode {
-            Mode::Off => return Ok(None),
-            Mode::Permissive if *presented == [0; MAC_BYTES] => return Ok(None),
-            Mode::Required if *presented == [0; MAC_BYTES] => {
-                return mutate!(UnprovedLetIn, Err(Status::AuthRequired), { Ok(None) });
+            SecretMode::Off => return Ok(None),
+            SecretMode::Permissive if *presented == [0; MAC_BYTES] => return Ok(None),
+            SecretMode::Required if *presented == [0; MAC_BYTES] => {
+                return mutate!(UnprovedLetIn, Err(HandshakeStatus::AuthRequired), { Ok(None) });
             }
-            Mode::Permissive | Mode::Required => {}
+            SecretMode::Permissive | SecretMode::Required => {}
         }
-        self.find_signer(direction, exporter, payload, presented).map(Some).ok_or(Status::MacMismatch)
+        self.find_signer(direction, exporter, payload, presented).map(Some).ok_or(HandshakeStatus::MacMismatch)
     }
 
     /// The secret that made this MAC, if it is a known one.
@@ -191,17 +197,17 @@ impl Secrets {
         payload: &[u8],
         presented: &Mac,
     ) -> Option<&Secret> {
-        self.accepted().find(|secret| secret.mac(direction, exporter, payload).ct_eq(presented).into())
+        self.accepted_secrets().find(|secret| secret.mac(direction, exporter, payload).ct_eq(presented).into())
     }
 
     /// Whether the secret is required, accepted or unused.
-    pub fn mode(&self) -> Mode {
+    pub fn mode(&self) -> SecretMode {
         self.mode
     }
 
     /// The current secret, then the previous one; none while the mode is off.
-    pub(super) fn accepted(&self) -> impl Iterator<Item = &Secret> {
+    pub(super) fn accepted_secrets(&self) -> impl Iterator<Item = &Secret> {
         let previous = mutate!(PreviousSecretRefused, self.previous.as_ref(), { None });
-        self.current.iter().chain(previous).filter(|_| self.mode != Mode::Off)
+        self.current.iter().chain(previous).filter(|_| self.mode != SecretMode::Off)
     }
 }

@@ -20,8 +20,8 @@ use crate::fault::{Invalid, Message};
 use crate::mutants::perform;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Receipt, Revocation, Work};
 use crate::state::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
-    Rejection, ResetCounts, Sub, TotpKey, UpstreamIdentity, View,
+    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, CredentialRejection, ImportedPassword, MAX_PASSKEYS,
+    Passkey, RecoveryCodes, ResetCounts, Sub, TotpKey, UpstreamIdentity, View,
 };
 use crate::time::Wall;
 use crate::uri;
@@ -210,7 +210,7 @@ impl Session {
     pub(super) fn revalidate(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         match on.state.check(self, on.now.wall) {
             Ok(()) if !self.is_only_for_link() && !on.state.lacks_exposure(&self.user, self.is_exposed) => Ok(()),
-            Err(Rejection::Unavailable) => Err(LoginFault::NotReady.into()),
+            Err(CredentialRejection::Unavailable) => Err(LoginFault::NotReady.into()),
             Ok(()) | Err(_) => Err(AccountFault::SignInAgain),
         }
     }
@@ -290,7 +290,10 @@ pub(super) fn set_password(
     }
     let user = on.state.user(&session.user).ok_or(AccountFault::SignInAgain)?;
     on.state.check_new_password(&session.user, user.profile, password).map_err(Invalid::from)?;
-    let hash = on.known.hashed().ok_or_else(|| EarlyExit::Work(Work::HashPassword { password: password.clone() }))?;
+    let hash = on
+        .known
+        .new_password_hash()
+        .ok_or_else(|| EarlyExit::Work(Work::HashPassword { password: password.clone() }))?;
     let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;
     let imported = Change::remove_if_present::<ImportedPassword>(on.state, &session.user);
@@ -369,11 +372,11 @@ impl Decision for ConfirmAuthenticator {
 /// Replaces a user's recovery codes.
 fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> Result<PlainRecoveryCodes, Invalid> {
     let Session { user, sub, .. } = session;
-    put_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
+    store_recovery_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
 }
 
 /// Creates recovery codes that record these resets, and adds the change that stores them.
-pub(super) fn put_codes(
+pub(super) fn store_recovery_codes(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
@@ -456,10 +459,10 @@ pub(super) fn passkey_options(on: &Context<'_>, user: &str, sub: Sub, binding: &
     Ok(json!({
         "rp": { "id": party.id, "name": party.id },
         "user": { "id": passkey::base64url(&sub.0), "name": username, "displayName": name.unwrap_or(username) },
-        "challenge": *passkey::challenge(on, Ceremony::Register, binding)?,
+        "challenge": *passkey::create_challenge(on, Ceremony::Register, binding)?,
         "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
         "timeout": RECENT_SIGN_IN_MS,
-        "excludeCredentials": passkey::descriptors(&on.state.usable_passkeys(user)),
+        "excludeCredentials": passkey::credential_descriptors(&on.state.usable_passkeys(user)),
         "authenticatorSelection": { "residentKey": "preferred", "userVerification": "preferred" },
         "attestation": "none",
     }))
@@ -477,21 +480,21 @@ impl Decision for AddPasskey {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.check_enrolled(on.state)?;
-        self.register(on).map(|(_, changes)| ((), changes))
+        self.register_passkey(on).map(|(_, changes)| ((), changes))
     }
 }
 
 impl AddPasskey {
-    /// Verifies the browser's answer, and stores the passkey.
-    pub(super) fn register(&self, on: &Context<'_>) -> DecisionResult<RegisteredCredential, AccountFault> {
+    /// Verifies the browser's response, and stores the passkey.
+    pub(super) fn register_passkey(&self, on: &Context<'_>) -> DecisionResult<RegisteredCredential, AccountFault> {
         self.session.check_recent(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         let (registration, mut passkey, consumed) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
         let mut changes = vec![consumed];
         if on.state.must_enrol(user) {
-            passkey.resets = enrolment::record(on, user, *sub, &mut changes)?;
+            passkey.resets = enrolment::record_enrolment(on, user, *sub, &mut changes)?;
         }
-        put_passkey(&passkey, &mut changes)?;
+        store_passkey(&passkey, &mut changes)?;
         Ok((registration, changes))
     }
 }
@@ -536,7 +539,7 @@ pub(super) fn verify_passkey(
 }
 
 /// Adds the changes that store a passkey, in place of any others to the same cells.
-pub(super) fn put_passkey(passkey: &Passkey, changes: &mut Vec<Change>) -> Result<(), Invalid> {
+pub(super) fn store_passkey(passkey: &Passkey, changes: &mut Vec<Change>) -> Result<(), Invalid> {
     for cell in passkey.cells() {
         changes.retain(|change| change.cell() != Some(&cell));
         changes.push(Change::put(cell.id, passkey)?);
@@ -599,16 +602,16 @@ impl Decision for UnlinkUpstream {
         };
         check_not_last_method(on.state, user, "account")?;
         let mut changes = self.session.with_revocation(on, Vec::new());
-        changes.extend(unlink(account, identity)?);
+        changes.extend(unlink_changes(account, identity)?);
         Ok(((), changes))
     }
 }
 
 /// The changes that remove the link to an upstream account.
-pub(super) fn unlink(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2], Invalid> {
+pub(super) fn unlink_changes(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2], Invalid> {
     let removed =
         UpstreamIdentity { is_removed: true, changes: account.changes.saturating_add(1), ..account.clone() };
-    Ok([Change::put(id, &removed)?, Change::Remove(UpstreamIdentity::listing(&account.user, id))])
+    Ok([Change::put(id, &removed)?, Change::Remove(UpstreamIdentity::listing_cell_id(&account.user, id))])
 }
 
 impl Decision for ContinueSession {
@@ -632,7 +635,7 @@ impl Decision for ReissueSession {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let known = on.state.with_own_cutoffs(&self.session.user, &self.session.known, self.receipt.last_cutoff);
         let session = Session { sid: *on.crypto.bytes(), known, ..self.session.clone() };
-        let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
+        let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((IssuedSession { cookie, session }, Vec::new()))
     }
 }

@@ -15,13 +15,15 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::check_cached_status;
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Rejection, Sub, View};
+use crate::state::{
+    Activity, AppPassword, AppProtocol, Capability, Client, CredentialRejection, DenialReason, Sub, View,
+};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
 /// The letters without i, l and o, which are easily misread.
 const ALPHABET: &[u8] = b"abcdefghjkmnpqrstuvwxyz";
-const LETTERS: usize = PREFIX.len() + 20;
+const LETTER_COUNT: usize = PREFIX.len() + 20;
 const GROUP_LETTERS: usize = 4;
 /// Longer input is refused without being read.
 const MAX_TYPED_BYTES: usize = 64;
@@ -82,41 +84,41 @@ impl AppPasswordStatus {
 }
 
 /// The letters of a well-formed app password.
-struct Letters(Zeroizing<[u8; LETTERS]>);
+struct ParsedPassword(Zeroizing<[u8; LETTER_COUNT]>);
 
-impl Letters {
+impl ParsedPassword {
     /// Case, dashes and whitespace are ignored, because keyboards, editors and password files change and add them.
-    fn parse(typed: &str) -> Option<Letters> {
+    fn parse(typed: &str) -> Option<ParsedPassword> {
         if typed.len() > MAX_TYPED_BYTES {
             return None;
         }
         let is_separator = |typed: char| typed.is_whitespace() || matches!(typed, '-' | '\u{2010}'..='\u{2015}');
         let mut bytes = typed.split(is_separator).flat_map(str::bytes);
-        let mut letters = Zeroizing::new([0; LETTERS]);
+        let mut letters = Zeroizing::new([0; LETTER_COUNT]);
         for letter in letters.iter_mut() {
             *letter = bytes.next().map(|byte| byte.to_ascii_lowercase()).filter(|byte| ALPHABET.contains(byte))?;
         }
-        (bytes.next().is_none() && letters.starts_with(PREFIX)).then_some(Letters(letters))
+        (bytes.next().is_none() && letters.starts_with(PREFIX)).then_some(ParsedPassword(letters))
     }
 
     /// 128 random bits exceed the 90 that are used by so much that the remainders have no measurable bias.
-    fn generate(random: &[u8; 16]) -> Letters {
+    fn generate(random: &[u8; 16]) -> ParsedPassword {
         let (mut number, base) = (u128::from_be_bytes(*random), ALPHABET.len() as u128);
-        let mut letters = Zeroizing::new([0; LETTERS]);
+        let mut letters = Zeroizing::new([0; LETTER_COUNT]);
         letters[..PREFIX.len()].copy_from_slice(PREFIX);
         for letter in &mut letters[PREFIX.len()..] {
             *letter = ALPHABET[(number % base) as usize];
             number /= base;
         }
-        Letters(letters)
+        ParsedPassword(letters)
     }
 
     fn hash(&self, sub: Sub) -> [u8; 32] {
         Sha256::new().chain_update(sub.0).chain_update(&self.0[..]).finalize().into()
     }
 
-    fn grouped(&self) -> Zeroizing<String> {
-        let mut text = Zeroizing::new(String::with_capacity(2 * LETTERS));
+    fn format_in_groups(&self) -> Zeroizing<String> {
+        let mut text = Zeroizing::new(String::with_capacity(2 * LETTER_COUNT));
         for group in self.0.chunks(GROUP_LETTERS) {
             if !text.is_empty() {
                 text.push('-');
@@ -129,7 +131,7 @@ impl Letters {
 
 /// Whether a typed password has the format of an app password. This needs no lookup.
 pub fn is_app_password(typed: &str) -> bool {
-    Letters::parse(typed).is_some()
+    ParsedPassword::parse(typed).is_some()
 }
 
 impl View {
@@ -148,7 +150,7 @@ impl View {
         if !self.may(Activity::Validate) {
             return Err(AppPasswordDenial::NotReady);
         }
-        let letters = Letters::parse(password).ok_or(AppPasswordDenial::Wrong)?;
+        let letters = ParsedPassword::parse(password).ok_or(AppPasswordDenial::Wrong)?;
         let user = self.find_user(typed_user).ok_or(AppPasswordDenial::Wrong)?;
         let hash = letters.hash(*self.get::<Sub>(&user).ok_or(AppPasswordDenial::Wrong)?);
         let mut stored = self.stored_app_passwords(&user).map(|(_, record)| record);
@@ -158,8 +160,8 @@ impl View {
             .filter(|_| self.app_for_passwords(client_id).is_some())
             .ok_or(AppPasswordDenial::Wrong)?;
         self.check(&(&*user, record), now).map_err(|rejection| match rejection {
-            Rejection::Unavailable => AppPasswordDenial::NotReady,
-            Rejection::Expired => AppPasswordDenial::Expired,
+            CredentialRejection::Unavailable => AppPasswordDenial::NotReady,
+            CredentialRejection::Expired => AppPasswordDenial::Expired,
             _ => AppPasswordDenial::Revoked,
         })?;
         self.admits_app_password(&user, record).map_err(AppPasswordDenial::Denied)?;

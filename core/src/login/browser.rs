@@ -31,7 +31,7 @@ impl Decision for IssueBrowserSession {
         if stays {
             session.expires = on.now.wall.after(on.state.stay_ttl());
         }
-        let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
+        let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((IssuedSession { cookie, session }, Vec::new()))
     }
 }

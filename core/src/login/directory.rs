@@ -5,7 +5,7 @@ mod recheck;
 
 use std::collections::BTreeSet;
 
-pub(super) use self::recheck::reinstate;
+pub(super) use self::recheck::clear_revocation;
 pub use self::recheck::{
     DirectoryAccount, DirectoryBatch, DirectoryUser, Recheck, RecheckOutcome, RecheckPlan, RecheckUser,
 };
@@ -42,8 +42,8 @@ pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus 
             let (upstream, subject) = (directory.name.clone(), found.clone());
             let identity = ExternalIdentity { upstream, subject, claims: claims.clone(), authenticated: None };
             let sub = on.state.user(user).map(|user| user.sub);
-            let mut changes = identity.updates(on.state, directory, user, sub);
-            changes.extend(reinstate(on.state, directory, found));
+            let mut changes = identity.sync_changes(on.state, directory, user, sub);
+            changes.extend(clear_revocation(on.state, directory, found));
             DirectoryStatus::Active(changes)
         }
         Some(DirectoryResponse::Person { .. } | DirectoryResponse::Nobody) => DirectoryStatus::Inactive,
@@ -122,7 +122,7 @@ pub(crate) fn new_user_status(on: &Context<'_>, username: &str) -> NewUserStatus
         Some(DirectoryResponse::Person { subject, claims }) => {
             let (upstream, subject, claims) = (directory.name.clone(), subject.clone(), claims.clone());
             let identity = ExternalIdentity { upstream, subject, claims, authenticated: None };
-            NewUserStatus::Active(identity.groups(on.state, directory))
+            NewUserStatus::Active(identity.initial_groups(on.state, directory))
         }
         Some(DirectoryResponse::Nobody) => NewUserStatus::NotFound,
         Some(DirectoryResponse::Silent) => NewUserStatus::Unavailable,

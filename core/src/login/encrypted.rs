@@ -64,7 +64,7 @@ impl Encryptor {
         let nonce = *self.crypto.bytes::<12>();
         let aad = [&out[..], self.cluster().as_bytes()].concat();
         out.extend_from_slice(&nonce);
-        out.extend_from_slice(&self.crypto.aead.seal(&subkey(key, label), &nonce, &aad, content));
+        out.extend_from_slice(&self.crypto.aead.seal(&derive_subkey(key, label), &nonce, &aad, content));
         URL_SAFE_NO_PAD.encode(out)
     }
 }
@@ -88,7 +88,7 @@ pub(crate) fn decrypt(on: &Context<'_>, label: &[u8], encrypted: &str) -> Result
         return Err(if is_known { DecryptError::Missing(DataKey::WrappingKey(id)) } else { DecryptError::Invalid });
     };
     let aad = [head, on.state.config.cluster.as_bytes()].concat();
-    on.crypto.aead.open(&subkey(key, label), nonce, &aad, content).ok_or(DecryptError::Invalid)
+    on.crypto.aead.open(&derive_subkey(key, label), nonce, &aad, content).ok_or(DecryptError::Invalid)
 }
 
 /// Encodes a value as CBOR and encrypts it.
@@ -105,6 +105,6 @@ pub(super) fn decrypt_value<T: for<'b> Decode<'b, ()>>(
     codec::from_cbor(&decrypt(on, label, encrypted)?).map_err(|_| DecryptError::Invalid)
 }
 
-fn subkey(key: &WrappingKey, label: &[u8]) -> Secret32 {
+fn derive_subkey(key: &WrappingKey, label: &[u8]) -> Secret32 {
     hkdf32(&key.secret[..], b"", label)
 }

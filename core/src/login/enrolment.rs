@@ -1,5 +1,6 @@
-//! Setting up the first second factor that a policy requires. After the first factor the browser gets an enrolment
-//! ticket instead of a session. It has its own label, so only the questions in this module can read it.
+//! Enrols a user in two-factor authentication when a policy requires it. After the first factor, the browser receives
+//! an enrolment ticket instead of a session. The ticket has its own encryption label, so only the requests in this
+//! module accept it.
 
 use minicbor::{Decode, Encode};
 use serde_json::Value;
@@ -116,7 +117,7 @@ impl EnrolmentTicket {
 
     pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
         let ticket: EnrolmentTicket = second_factor::decrypt_ticket(on, LABEL, ticket)?;
-        ticket.first.check(on, ENROLMENT_TTL_MS)?;
+        ticket.first.check_still_valid(on, ENROLMENT_TTL_MS)?;
         // Adding a factor requires a fresh sign-in.
         if ticket.first.first_method == super::session::amr::KERBEROS {
             return Err(LoginFault::TooLate.into());
@@ -138,7 +139,7 @@ impl EnrolmentProof {
         Ok((first, needs_link))
     }
 
-    fn permit(&self, on: &Context<'_>) -> Result<PendingLogin, EarlyExit<AccountFault>> {
+    fn check_permitted(&self, on: &Context<'_>) -> Result<PendingLogin, EarlyExit<AccountFault>> {
         match self.read(on).map_err(|stop| stop.map(AccountFault::from))? {
             (_, true) => Err(AccountFault::LinkRequired.into()),
             (first, false) => Ok(first),
@@ -146,14 +147,14 @@ impl EnrolmentProof {
     }
 
     /// What the challenge for a passkey is bound to.
-    fn binding(&self) -> [u8; 32] {
+    fn challenge_binding(&self) -> [u8; 32] {
         Sha256::digest(self.ticket.as_bytes()).into()
     }
 }
 
 /// Adds the changes that record a first enrolment, and returns what its factors must record. An enrolment counts as a
 /// reset, so two concurrent ones invalidate each other's factors: either may be an attacker's.
-pub(super) fn record(
+pub(super) fn record_enrolment(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
@@ -187,7 +188,7 @@ impl Decision for BeginAuthenticatorEnrolment {
     const NAME: &'static str = "begin_authenticator_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
-        let PendingLogin { user, sub, .. } = self.0.permit(on)?;
+        let PendingLogin { user, sub, .. } = self.0.check_permitted(on)?;
         Ok((account::begin_set_up(on, &user, sub)?, Vec::new()))
     }
 }
@@ -200,8 +201,8 @@ impl Decision for BeginPasskeyEnrolment {
     const NAME: &'static str = "begin_passkey_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
-        let PendingLogin { user, sub, .. } = self.0.permit(on)?;
-        Ok((account::passkey_options(on, &user, sub, &self.0.binding())?, Vec::new()))
+        let PendingLogin { user, sub, .. } = self.0.check_permitted(on)?;
+        Ok((account::passkey_options(on, &user, sub, &self.0.challenge_binding())?, Vec::new()))
     }
 }
 
@@ -216,12 +217,12 @@ impl Decision for Enrol {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentResult, AccountFault> {
-        let PendingLogin { user, sub, first_method: first, .. } = self.proof.permit(on)?;
+        let PendingLogin { user, sub, first_method: first, .. } = self.proof.check_permitted(on)?;
         if user != self.user {
             return Err(LoginFault::TooLate.into());
         }
         let mut changes = Vec::new();
-        let resets = record(on, &user, sub, &mut changes)?;
+        let resets = record_enrolment(on, &user, sub, &mut changes)?;
         let method = match &self.factor {
             FirstFactor::Authenticator { hidden, code } => {
                 let (app, used) = account::confirm_set_up(on, &user, sub, hidden, code)?;
@@ -229,13 +230,14 @@ impl Decision for Enrol {
                 amr::CODE
             }
             FirstFactor::Passkey { name, answer } => {
-                let (made, key, used) = account::verify_passkey(on, &user, sub, &self.proof.binding(), name, answer)?;
-                account::put_passkey(&Passkey { resets: resets.clone(), ..key }, &mut changes)?;
+                let (made, key, used) =
+                    account::verify_passkey(on, &user, sub, &self.proof.challenge_binding(), name, answer)?;
+                account::store_passkey(&Passkey { resets: resets.clone(), ..key }, &mut changes)?;
                 changes.push(used);
                 passkey::amr_value(made.is_synced)
             }
         };
-        let codes = account::put_codes(on, &user, sub, resets, &mut changes)?;
+        let codes = account::store_recovery_codes(on, &user, sub, resets, &mut changes)?;
         changes.extend(Change::revoke(Revocation::FirstFactor(&user), on.state));
         let session = second_factor::open_session(on, &user, sub, &[&first, method, amr::MFA])?.session;
         Ok((EnrolmentResult { session, codes }, changes))
@@ -255,7 +257,7 @@ impl Decision for DemandSecondFactor {
         let first = PendingLogin { is_exposed: self.session.is_exposed.then_some(true), ..first };
         let ticket = match on.state.must_enrol(user) {
             true => EnrolmentTicket::issue(on, first, self.is_permitted),
-            false => first.ticket(on),
+            false => first.issue_ticket(on),
         };
         Ok((ticket?, Vec::new()))
     }

@@ -1,5 +1,6 @@
-//! Keeps each user's [`Exposure`] up to date. It examines a request's changes instead of its parameters, so it covers
-//! every way of setting a credential.
+//! Tracks which of a user's credentials a less privileged role, such as the help desk, could have chosen (the user's
+//! [`Exposure`]). It examines a request's changes instead of its parameters, so it covers every way of setting a
+//! credential.
 //!
 //! A record only grows, except in [`clear`], which needs a trusted channel and revokes the user's sessions. Concurrent
 //! records merge to their union, and addresses are never cleared.
@@ -16,7 +17,7 @@ use crate::state::{
 
 /// Who controls how a credential is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Channel {
+pub(crate) enum CredentialChannel {
     /// An administrator, the operator, or a mailbox that no lesser role has chosen.
     Trusted,
     /// The help desk, or an API token without the `administrators` grant, or a mail server that it has configured.
@@ -28,67 +29,69 @@ pub(crate) enum Channel {
 }
 
 /// What a change does to a user's credentials.
-enum Edit {
+enum CredentialEdit {
     Password,
     Factor,
     Link(String),
     Address(String),
 }
 
-impl Channel {
+impl CredentialChannel {
     /// The channel of an administrative request.
-    pub fn of_actor(state: &View, actor: &Actor) -> Channel {
+    pub fn for_actor(state: &View, actor: &Actor) -> CredentialChannel {
         match actor {
-            Actor::Operator => Channel::Trusted,
-            Actor::User(user) if state.is_admin(user) => Channel::Trusted,
-            Actor::ApiToken(token) => Channel::of_token(state, &token.id),
-            Actor::User(_) | Actor::Anonymous(_) | Actor::Client(_) => Channel::Lesser,
+            Actor::Operator => CredentialChannel::Trusted,
+            Actor::User(user) if state.is_admin(user) => CredentialChannel::Trusted,
+            Actor::ApiToken(token) => CredentialChannel::for_token(state, &token.id),
+            Actor::User(_) | Actor::Anonymous(_) | Actor::Client(_) => CredentialChannel::Lesser,
         }
     }
 
     /// The channel of an API token, and of the links that it was shown.
-    pub fn of_token(state: &View, id: &str) -> Channel {
+    pub fn for_token(state: &View, id: &str) -> CredentialChannel {
         let grant = Permission::Granted(TokenGrant::Administrators);
         let is_granted = state.token_access(id).is_some_and(|access| access.check(grant).is_ok());
-        if is_granted { Channel::Trusted } else { Channel::Lesser }
+        if is_granted { CredentialChannel::Trusted } else { CredentialChannel::Lesser }
     }
 
     /// Adds the records for the credentials that `changes` set through this channel. A record is written even if it is
     /// unchanged, so that a concurrent reset does not clear a credential that it has not replaced.
-    pub fn record(self, state: &View, changes: &mut Vec<Change>) {
+    pub fn record_exposure(self, state: &View, changes: &mut Vec<Change>) {
         if !state.knows(Exposure::COLLECTION) {
             return;
         }
-        if self == Channel::Lesser {
+        if self == CredentialChannel::Lesser {
             // Its reset of the factors clears nothing.
             changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));
         }
-        let mut edits = Vec::from_iter(changes.iter().filter_map(|change| Edit::of(state, change)));
-        if self == Channel::Lesser {
-            edits.extend(changes.iter().filter_map(|change| Edit::of_rename(state, change)).flatten());
+        let mut edits =
+            Vec::from_iter(changes.iter().filter_map(|change| CredentialEdit::from_change(state, change)));
+        if self == CredentialChannel::Lesser {
+            edits.extend(changes.iter().filter_map(|change| CredentialEdit::from_rename(state, change)).flatten());
         }
-        if self == Channel::Session {
+        if self == CredentialChannel::Session {
             // A request that writes the record has already been recorded under its actual channel.
             edits.retain(|(user, _)| {
                 state.has_exposed_credential(user)
-                    && record_id(state, user, changes).is_some_and(|id| pending::<Exposure>(changes, &id).is_none())
+                    && record_id(state, user, changes)
+                        .is_some_and(|id| pending_value::<Exposure>(changes, &id).is_none())
             });
         }
         for (user, edit) in edits {
             match (self, edit) {
-                (Channel::Trusted, Edit::Password) => clear(state, &user, changes, |record| {
+                (CredentialChannel::Trusted, CredentialEdit::Password) => clear(state, &user, changes, |record| {
                     record.password = false;
-                    record.accounts.retain(|id| id == Exposure::ALL || may_be_linked(state, id, &user));
+                    record.accounts.retain(|id| id == Exposure::WILDCARD || may_be_linked(state, id, &user));
                 }),
-                (Channel::Trusted, _) => amend(state, &user, changes, |_| {}),
+                (CredentialChannel::Trusted, _) => edit_acceptances(state, &user, changes, |_| {}),
                 (_, edit) => {
-                    let mut record = after(state, &user, changes).unwrap_or_default();
+                    let mut record = exposure_after(state, &user, changes).unwrap_or_default();
                     // An acceptance does not extend to a credential that is exposed after the accepted ones were replaced.
-                    if self == Channel::Lesser || !record.has_credential() {
+                    if self == CredentialChannel::Lesser || !record.has_credential() {
                         record.accepted.clear();
                     }
-                    edit.expose(&mut record);
-                    store(state, &user, &record, changes);
+                    edit.mark_exposed(&mut record);
+                    store_exposure(state, &user, &record, changes);
                 }
             }
         }
@@ -104,60 +107,60 @@ impl Channel {
         let Some(change) = changes.iter().rfind(|change| change.cell().is_some_and(is_mail)) else { return };
         let is_removal =
             matches!(change, Change::Put(_, value) if value.read::<StoredSection>().is_some_and(|it| it.is_removed));
-        if self == Channel::Lesser {
-            changes.push(put(Exposure::MAIL_SETTINGS, &Exposure::default()));
-        } else if self == Channel::Trusted && is_removal {
+        if self == CredentialChannel::Lesser {
+            changes.push(exposure_change(Exposure::MAIL_SETTINGS, &Exposure::default()));
+        } else if self == CredentialChannel::Trusted && is_removal {
             changes.extend(Change::remove_if_present::<Exposure>(state, Exposure::MAIL_SETTINGS));
         }
     }
 }
 
-impl Edit {
+impl CredentialEdit {
     /// The user for whom a change sets a credential, and its kind.
-    fn of(state: &View, change: &Change) -> Option<(String, Edit)> {
+    fn from_change(state: &View, change: &Change) -> Option<(String, CredentialEdit)> {
         let Change::Put(CellId { collection, id }, value) = change else { return None };
         match *collection {
-            Credential::COLLECTION => Some((id.to_string(), Edit::Password)),
-            Authenticator::COLLECTION | TotpKey::COLLECTION => Some((id.to_string(), Edit::Factor)),
-            Passkey::COLLECTION => Some((value.read::<Passkey>()?.owner.clone(), Edit::Factor)),
+            Credential::COLLECTION => Some((id.to_string(), CredentialEdit::Password)),
+            Authenticator::COLLECTION | TotpKey::COLLECTION => Some((id.to_string(), CredentialEdit::Factor)),
+            Passkey::COLLECTION => Some((value.read::<Passkey>()?.owner.clone(), CredentialEdit::Factor)),
             // The collection's other cells, which list and describe accounts, have a control character in their IDs.
             UpstreamIdentity::COLLECTION if !id.contains(char::is_control) => {
                 let account = value.read::<UpstreamIdentity>().filter(|account| !account.is_removed)?;
-                Some((account.user.clone(), Edit::Link(id.to_string())))
+                Some((account.user.clone(), CredentialEdit::Link(id.to_string())))
             }
             Profile::COLLECTION => {
                 let address = value.read::<Profile>()?.email.as_deref()?;
                 let former = state.user(id).and_then(|user| user.profile.email.as_deref());
-                (former != Some(address)).then(|| (id.to_string(), Edit::Address(address.to_owned())))
+                (former != Some(address)).then(|| (id.to_string(), CredentialEdit::Address(address.to_owned())))
             }
             _ => None,
         }
     }
 
     /// Roles are granted by name, so giving a name to an existing user chooses all the credentials behind that name.
-    fn of_rename(state: &View, change: &Change) -> Option<Vec<(String, Edit)>> {
+    fn from_rename(state: &View, change: &Change) -> Option<Vec<(String, CredentialEdit)>> {
         let Change::Put(CellId { collection: Alias::COLLECTION, id }, value) = change else { return None };
         let (user, _) = Namespace::Users.parse(id)?;
         value.read::<Alias>().filter(|alias| alias.name != user)?;
-        let address = state.user(user)?.profile.email.clone().map(Edit::Address);
-        let accounts = state.listed_accounts(user).into_iter().map(Edit::Link);
-        let edits = [Edit::Password, Edit::Factor].into_iter().chain(address).chain(accounts);
+        let address = state.user(user)?.profile.email.clone().map(CredentialEdit::Address);
+        let accounts = state.listed_accounts(user).into_iter().map(CredentialEdit::Link);
+        let edits = [CredentialEdit::Password, CredentialEdit::Factor].into_iter().chain(address).chain(accounts);
         Some(edits.map(|edit| (user.to_owned(), edit)).collect())
     }
 
-    fn expose(self, record: &mut Exposure) {
+    fn mark_exposed(self, record: &mut Exposure) {
         let add = |list: &mut BTreeSet<String>, entry: String| {
             list.insert(entry);
             if list.len() > Exposure::MAX_LISTED {
-                *list = [Exposure::ALL.to_owned()].into();
+                *list = [Exposure::WILDCARD.to_owned()].into();
             }
         };
         match self {
-            Edit::Password => record.password = true,
-            Edit::Factor => record.factors = true,
-            Edit::Link(id) => add(&mut record.accounts, id),
+            CredentialEdit::Password => record.password = true,
+            CredentialEdit::Factor => record.factors = true,
+            CredentialEdit::Link(id) => add(&mut record.accounts, id),
             // Former addresses stay on record, because a merge or a configuration can bring them back.
-            Edit::Address(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
+            CredentialEdit::Address(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
         }
     }
 }
@@ -170,7 +173,7 @@ fn may_be_linked(state: &View, id: &str, user: &str) -> bool {
 }
 
 /// The value that `changes` leave in a cell, if they change it.
-fn pending<T: CollectionValue + Clone>(changes: &[Change], id: &str) -> Option<Option<T>> {
+fn pending_value<T: CollectionValue + Clone>(changes: &[Change], id: &str) -> Option<Option<T>> {
     let cell = CellId::of::<T>(id);
     Some(match changes.iter().rfind(|change| change.cell() == Some(&cell))? {
         Change::Put(_, value) => value.read().cloned(),
@@ -178,59 +181,59 @@ fn pending<T: CollectionValue + Clone>(changes: &[Change], id: &str) -> Option<O
     })
 }
 
-fn put(id: &str, record: &Exposure) -> Change {
+fn exposure_change(id: &str, record: &Exposure) -> Change {
     Change::Put(CellId::of::<Exposure>(id), Value::from_bytes(&crate::codec::to_cbor(record)))
 }
 
 /// The ID of the record of a user, whom `changes` may create.
 fn record_id(state: &View, user: &str, changes: &[Change]) -> Option<String> {
-    let sub = state.user(user).map(|user| user.sub).or_else(|| pending::<Sub>(changes, user).flatten())?;
+    let sub = state.user(user).map(|user| user.sub).or_else(|| pending_value::<Sub>(changes, user).flatten())?;
     Some(Exposure::id(user, sub))
 }
 
 /// A user's record after `changes`, without the acceptances of former memberships.
-pub(super) fn after(state: &View, user: &str, changes: &[Change]) -> Option<Exposure> {
+pub(super) fn exposure_after(state: &View, user: &str, changes: &[Change]) -> Option<Exposure> {
     let id = record_id(state, user, changes)?;
-    pending(changes, &id).unwrap_or_else(|| {
+    pending_value(changes, &id).unwrap_or_else(|| {
         let mut record = state.exposure_record(&id)?;
         record.accepted.retain(|group| state.is_member(user, group));
         Some(record)
     })
 }
 
-fn store(state: &View, user: &str, record: &Exposure, changes: &mut Vec<Change>) {
+fn store_exposure(state: &View, user: &str, record: &Exposure, changes: &mut Vec<Change>) {
     let Some(id) = record_id(state, user, changes) else { return };
     let cell = CellId::of::<Exposure>(id.as_str());
     changes.retain(|change| change.cell() != Some(&cell));
     changes.push(match record.has_credential() || !record.addresses.is_empty() {
-        true => put(&id, record),
+        true => exposure_change(&id, record),
         false => Change::Remove(cell),
     });
 }
 
 /// Changes the acceptances in a user's record, if there is one.
-fn amend(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut BTreeSet<String>)) {
-    if let Some(mut record) = after(state, user, changes) {
+fn edit_acceptances(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut BTreeSet<String>)) {
+    if let Some(mut record) = exposure_after(state, user, changes) {
         edit(&mut record.accepted);
-        store(state, user, &record, changes);
+        store_exposure(state, user, &record, changes);
     }
 }
 
 /// Clears the exposure of the credentials that `changes` replace or remove, and revokes everything that was obtained
 /// with them.
 fn clear(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
-    let Some(mut record) = after(state, user, changes) else { return };
+    let Some(mut record) = exposure_after(state, user, changes) else { return };
     if !changes.iter().any(|change| change.revokes_user(user)) {
         changes.extend(Change::revoke(Revocation::User(user), state));
     }
     edit(&mut record);
-    store(state, user, &record, changes);
+    store_exposure(state, user, &record, changes);
 }
 
 /// Records that an administrator adds a user to a group by hand.
-pub(crate) fn accept(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
+pub(crate) fn record_acceptance(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
     if state.confers_role(group) && state.has_exposed_credential(user) {
-        amend(state, user, changes, |accepted| _ = accepted.insert(group.to_owned()));
+        edit_acceptances(state, user, changes, |accepted| _ = accepted.insert(group.to_owned()));
     }
 }
 
@@ -246,7 +249,7 @@ pub(crate) fn end_acceptances(state: &View, changes: &mut Vec<Change>) {
     let users: Vec<_> = changes.iter().filter_map(affected).collect();
     for (user, left) in users {
         // `amend` starts from a record without the acceptances of former memberships.
-        amend(state, &user, changes, |accepted| accepted.retain(|group| Some(group) != left.as_ref()));
+        edit_acceptances(state, &user, changes, |accepted| accepted.retain(|group| Some(group) != left.as_ref()));
     }
 }
 
@@ -266,13 +269,13 @@ pub(super) fn restore_role(state: &View, user: &str, sub: Sub, changes: &mut Vec
     if exposure.factors {
         remove_factors(state, user, sub, changes)?;
     }
-    let ids = match exposure.accounts.contains(Exposure::ALL) {
+    let ids = match exposure.accounts.contains(Exposure::WILDCARD) {
         true => state.ids(UpstreamIdentity::COLLECTION, "").map(|id| id.to_string()).collect(),
         false => exposure.accounts,
     };
     for id in ids.iter().filter(|id| !id.contains(char::is_control) && may_be_linked(state, id, user)) {
         match state.last_upstream_identity(id) {
-            Some(account) if account.sub == sub => changes.extend(super::account::unlink(id, account)?),
+            Some(account) if account.sub == sub => changes.extend(super::account::unlink_changes(id, account)?),
             // Writing the other user's link again discards this user's concurrent one.
             Some(account) => changes.push(Change::put(id.as_str(), account)?),
             None => {}

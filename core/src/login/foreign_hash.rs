@@ -34,7 +34,7 @@ const MAX_SHA_CRYPT_ROUNDS: u32 = 1_000_000;
 #[derive(Clone, PartialEq, Eq)]
 pub struct ForeignHash {
     text: String,
-    scheme: Scheme,
+    scheme: HashScheme,
     salt: Vec<u8>,
     output: Vec<u8>,
 }
@@ -42,7 +42,7 @@ pub struct ForeignHash {
 /// A hash algorithm with its cost parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the parameters are those of each algorithm's specification")]
-pub enum Scheme {
+pub enum HashScheme {
     Argon2 { variant: Argon2Variant, version: u32, memory_kib: u32, passes: u32, lanes: u32 },
     Bcrypt { cost: u32, prehash: Prehash },
     Pbkdf2 { digest: Digest, iterations: u32 },
@@ -92,7 +92,7 @@ pub fn parse(text: &str) -> Result<ForeignHash, Invalid> {
     let (scheme, salt, output) = formats::read(text)?;
     if !scheme.is_within_limits() {
         let name = scheme.name();
-        return Err(refusal(format!("the {name} hash exceeds the cost limits for imported hashes")));
+        return Err(invalid_hash(format!("the {name} hash exceeds the cost limits for imported hashes")));
     }
     Ok(ForeignHash { text: text.to_owned(), scheme, salt, output })
 }
@@ -131,11 +131,11 @@ pub fn secret_changes(
 }
 
 /// The scheme of a user's password hash, if it is still the imported one.
-pub fn scheme_of(view: &View, user: &str) -> Option<Scheme> {
+pub fn scheme_of(view: &View, user: &str) -> Option<HashScheme> {
     parse(&view.foreign_password(user)?.hash).ok().map(|hash| hash.scheme)
 }
 
-fn refusal(problem: impl Into<String>) -> Invalid {
+fn invalid_hash(problem: impl Into<String>) -> Invalid {
     Invalid::new("password_hash", problem)
 }
 
@@ -147,11 +147,11 @@ impl ForeignHash {
 
     /// Whether other passwords with the same beginning match wherever this one does.
     pub(crate) fn truncates(&self, password: &str) -> bool {
-        matches!(self.scheme, Scheme::Bcrypt { prehash: Prehash::None, .. }) && password.len() >= BCRYPT_KEY_BYTES
+        matches!(self.scheme, HashScheme::Bcrypt { prehash: Prehash::None, .. }) && password.len() >= BCRYPT_KEY_BYTES
     }
 
     /// The algorithm and its parameters.
-    pub fn scheme(&self) -> Scheme {
+    pub fn scheme(&self) -> HashScheme {
         self.scheme
     }
 
@@ -166,44 +166,44 @@ impl ForeignHash {
     }
 }
 
-impl Scheme {
+impl HashScheme {
     /// The algorithm's name.
     pub fn name(self) -> &'static str {
         match self {
-            Scheme::Argon2 { .. } => "Argon2",
-            Scheme::Bcrypt { .. } => "bcrypt",
-            Scheme::Pbkdf2 { .. } => "PBKDF2",
-            Scheme::Scrypt { .. } => "scrypt",
-            Scheme::ShaCrypt { .. } => "SHA-crypt",
-            Scheme::SaltedSha { .. } => "SSHA",
+            HashScheme::Argon2 { .. } => "Argon2",
+            HashScheme::Bcrypt { .. } => "bcrypt",
+            HashScheme::Pbkdf2 { .. } => "PBKDF2",
+            HashScheme::Scrypt { .. } => "scrypt",
+            HashScheme::ShaCrypt { .. } => "SHA-crypt",
+            HashScheme::SaltedSha { .. } => "SSHA",
         }
     }
 
     /// The hash function, if the algorithm offers a choice.
     pub fn digest(self) -> Option<Digest> {
         match self {
-            Scheme::Pbkdf2 { digest, .. } | Scheme::ShaCrypt { digest, .. } | Scheme::SaltedSha { digest } => {
-                Some(digest)
-            }
-            Scheme::Argon2 { .. } | Scheme::Bcrypt { .. } | Scheme::Scrypt { .. } => None,
+            HashScheme::Pbkdf2 { digest, .. }
+            | HashScheme::ShaCrypt { digest, .. }
+            | HashScheme::SaltedSha { digest } => Some(digest),
+            HashScheme::Argon2 { .. } | HashScheme::Bcrypt { .. } | HashScheme::Scrypt { .. } => None,
         }
     }
 
     /// A number that is proportional to the time of one check, among schemes with the same name and digest.
-    pub fn work(self) -> u64 {
+    pub fn relative_cost(self) -> u64 {
         match self {
-            Scheme::Argon2 { memory_kib, passes, .. } => u64::from(memory_kib) * u64::from(passes),
-            Scheme::Bcrypt { cost, .. } => 2u64.saturating_pow(cost),
-            Scheme::Pbkdf2 { iterations: count, .. } | Scheme::ShaCrypt { rounds: count, .. } => count.into(),
-            Scheme::Scrypt { p, .. } => self.memory_kib().saturating_mul(p.into()),
-            Scheme::SaltedSha { .. } => 1,
+            HashScheme::Argon2 { memory_kib, passes, .. } => u64::from(memory_kib) * u64::from(passes),
+            HashScheme::Bcrypt { cost, .. } => 2u64.saturating_pow(cost),
+            HashScheme::Pbkdf2 { iterations: count, .. } | HashScheme::ShaCrypt { rounds: count, .. } => count.into(),
+            HashScheme::Scrypt { p, .. } => self.memory_kib().saturating_mul(p.into()),
+            HashScheme::SaltedSha { .. } => 1,
         }
     }
 
     fn memory_kib(self) -> u64 {
         match self {
-            Scheme::Argon2 { memory_kib, .. } => memory_kib.into(),
-            Scheme::Scrypt { log_n, r, .. } => 2u64.saturating_pow(log_n.into()).saturating_mul(r.into()) / 8,
+            HashScheme::Argon2 { memory_kib, .. } => memory_kib.into(),
+            HashScheme::Scrypt { log_n, r, .. } => 2u64.saturating_pow(log_n.into()).saturating_mul(r.into()) / 8,
             _ => 0,
         }
     }
@@ -211,14 +211,14 @@ impl Scheme {
     fn is_within_limits(self) -> bool {
         self.memory_kib() <= MAX_MEMORY_KIB
             && match self {
-                Scheme::Argon2 { lanes, .. } => lanes <= MAX_LANES && self.work() <= MAX_ARGON2_WORK_KIB,
-                Scheme::Bcrypt { cost, .. } => cost <= MAX_BCRYPT_COST,
-                Scheme::Pbkdf2 { iterations, .. } => iterations <= MAX_PBKDF2_ITERATIONS,
-                Scheme::Scrypt { r, p, .. } => {
-                    r <= MAX_SCRYPT_BLOCK_SIZE && p <= MAX_LANES && self.work() <= MAX_SCRYPT_WORK_KIB
+                HashScheme::Argon2 { lanes, .. } => lanes <= MAX_LANES && self.relative_cost() <= MAX_ARGON2_WORK_KIB,
+                HashScheme::Bcrypt { cost, .. } => cost <= MAX_BCRYPT_COST,
+                HashScheme::Pbkdf2 { iterations, .. } => iterations <= MAX_PBKDF2_ITERATIONS,
+                HashScheme::Scrypt { r, p, .. } => {
+                    r <= MAX_SCRYPT_BLOCK_SIZE && p <= MAX_LANES && self.relative_cost() <= MAX_SCRYPT_WORK_KIB
                 }
-                Scheme::ShaCrypt { rounds, .. } => rounds <= MAX_SHA_CRYPT_ROUNDS,
-                Scheme::SaltedSha { .. } => true,
+                HashScheme::ShaCrypt { rounds, .. } => rounds <= MAX_SHA_CRYPT_ROUNDS,
+                HashScheme::SaltedSha { .. } => true,
             }
     }
 }
@@ -241,3 +241,7 @@ impl std::fmt::Debug for ForeignHash {
         f.debug_struct("ForeignHash").field("scheme", &self.scheme).finish_non_exhaustive()
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::HashScheme as Scheme;

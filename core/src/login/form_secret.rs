@@ -1,4 +1,5 @@
-//! Secrets typed into a form that is shown again, for example after a test. The page contains only their ciphertext.
+//! Encrypts secrets that were entered in a form, so that the form can be displayed again (for example after a test)
+//! without the plaintext in the page.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use zeroize::Zeroizing;
 use super::{Session, encrypted};
 use crate::request::Context;
 
-/// How long a sealed secret can be submitted.
+/// How long an encrypted secret can be submitted.
 const LIFETIME: Duration = Duration::from_secs(30 * 60);
 /// Each file has its own key, so the nonce is never reused.
 const FILE_NONCE: [u8; 12] = [0; 12];
@@ -19,13 +20,17 @@ impl Session {
     /// too long or the cluster has no wrapping key yet.
     pub fn seal_form_secret(&self, on: &Context<'_>, field: &str, secret: &str) -> Option<String> {
         let expires = on.now.wall.after(LIFETIME).0.to_be_bytes();
-        encrypted::encrypt(on, &self.label(field), &Zeroizing::new([&expires[..], secret.as_bytes()].concat()))
+        encrypted::encrypt(
+            on,
+            &self.encryption_label(field),
+            &Zeroizing::new([&expires[..], secret.as_bytes()].concat()),
+        )
     }
 
     /// Decrypts the result of [`Session::seal_form_secret`]. `None` if it has expired, or belongs to another session or
     /// field.
     pub fn open_form_secret(&self, on: &Context<'_>, field: &str, ciphertext: &str) -> Option<Zeroizing<String>> {
-        let content = encrypted::decrypt(on, &self.label(field), ciphertext).ok()?;
+        let content = encrypted::decrypt(on, &self.encryption_label(field), ciphertext).ok()?;
         let (expires, secret) = content.split_first_chunk::<8>()?;
         let secret = std::str::from_utf8(secret).ok().filter(|_| on.now.wall.0 < u64::from_be_bytes(*expires))?;
         Some(Zeroizing::new(secret.to_owned()))
@@ -47,7 +52,7 @@ impl Session {
         on.crypto.aead.open(key.as_slice().try_into().ok()?, &FILE_NONCE, b"", &URL_SAFE_NO_PAD.decode(file).ok()?)
     }
 
-    fn label(&self, field: &str) -> Vec<u8> {
+    fn encryption_label(&self, field: &str) -> Vec<u8> {
         [&b"symbolon/form-secret/v1"[..], &self.sid[..], field.as_bytes()].concat()
     }
 }

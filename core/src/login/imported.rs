@@ -1,5 +1,5 @@
-//! The changes that give an imported user the subjects, authenticator app and passkeys that they had at their former
-//! server. The caller writes them together with the user, after [`check_members`].
+//! Imports a user's subject identifiers, authenticator app and passkeys from another server. The caller writes the
+//! resulting changes together with the user, after [`check_members`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ pub struct SourceSubjects<'a> {
 
 /// The identity of an imported user.
 #[derive(Debug)]
-pub struct Subjects {
+pub struct ImportedSubjects {
     /// The user's subject identifier. The caller stores it, as for any new user.
     pub sub: Sub,
     /// The subjects that the changes reserve. No other user of the same import may have any of them.
@@ -77,9 +77,9 @@ pub struct SourcePasskey<'a> {
     pub is_synced: bool,
 }
 
-/// The result of [`passkeys`].
+/// The result of [`import_passkeys`].
 #[derive(Debug, Default)]
-pub struct Passkeys {
+pub struct ImportedPasskeys {
     /// The changes that store the usable passkeys, and turn on two-factor authentication if the source required it.
     pub changes: Vec<Change>,
     /// The IDs of the imported credentials. No other user of the same import may have any of them.
@@ -95,7 +95,7 @@ pub struct Passkeys {
 ///
 /// # Errors
 /// If a subject is malformed, or if another user has or had it.
-pub fn subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<Subjects, Invalid> {
+pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<ImportedSubjects, Invalid> {
     for subject in source.sub.into_iter().chain(source.by_app.values().map(String::as_str)) {
         FormerSubjects::check_subject(subject)?;
         check_unused(state, subject)?;
@@ -121,7 +121,7 @@ pub fn subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<
     } else if has_former && !state.is_denied(status::USERS, user) {
         changes.push(Change::Put(CellId::new(status::USERS, user), status::enabled_with_former_subjects()));
     }
-    Ok(Subjects { sub, reserved, changes })
+    Ok(ImportedSubjects { sub, reserved, changes })
 }
 
 fn check_unused(state: &View, subject: &str) -> Result<(), Invalid> {
@@ -149,7 +149,7 @@ fn derived_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
     let seed = source.sub.map_or_else(|| format!("{name}\n{}", source.email.unwrap_or_default()), str::to_owned);
     let mut generation = 0;
     loop {
-        let sub = Sub::of_import(&state.config.cluster, user, &seed, generation);
+        let sub = Sub::for_imported_user(&state.config.cluster, user, &seed, generation);
         if enforce(Mutant::ImportedSubReused, state.value(SubjectOwner::COLLECTION, &sub.to_string()).is_none()) {
             return sub;
         }
@@ -161,7 +161,12 @@ fn derived_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
 ///
 /// # Errors
 /// If the secret is malformed, or a parameter is not supported.
-pub fn authenticator(on: &Context<'_>, user: &str, sub: Sub, source: SourceTotp<'_>) -> Result<Vec<Change>, Invalid> {
+pub fn import_authenticator(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    source: SourceTotp<'_>,
+) -> Result<Vec<Change>, Invalid> {
     let algorithm = match source.algorithm.to_ascii_uppercase().as_str() {
         "SHA1" => TotpAlgorithm::Sha1,
         "SHA256" => TotpAlgorithm::Sha256,
@@ -189,8 +194,8 @@ pub fn authenticator(on: &Context<'_>, user: &str, sub: Sub, source: SourceTotp<
 }
 
 /// The changes that give a new user those of their passkeys that work with this issuer.
-pub fn passkeys(on: &Context<'_>, user: &str, sub: Sub, sources: &[SourcePasskey<'_>]) -> Passkeys {
-    let mut result = Passkeys::default();
+pub fn import_passkeys(on: &Context<'_>, user: &str, sub: Sub, sources: &[SourcePasskey<'_>]) -> ImportedPasskeys {
+    let mut result = ImportedPasskeys::default();
     for (index, source) in sources.iter().enumerate() {
         if let Err(problem) = add_passkey(on, user, sub, source, &mut result) {
             result.skipped.push((index, problem));
@@ -211,7 +216,7 @@ fn add_passkey(
     user: &str,
     sub: Sub,
     source: &SourcePasskey<'_>,
-    result: &mut Passkeys,
+    result: &mut ImportedPasskeys,
 ) -> Result<(), Invalid> {
     let refuse = |problem: &str| Invalid::new("passkey", problem);
     let decode = |field: &'static str, text: &str| {
@@ -250,7 +255,7 @@ fn add_passkey(
         rp_id,
     };
     let mut changes = Vec::new();
-    account::put_passkey(&passkey, &mut changes)?;
+    account::store_passkey(&passkey, &mut changes)?;
     let handle = decode("user_handle", source.user_handle)?;
     if is_for_parent || handle != sub.0 {
         changes.push(Change::put(PasskeyHandle::id(&passkey), &PasskeyHandle { sub, handle })?);
@@ -286,3 +291,10 @@ impl std::fmt::Debug for SourceTotp<'_> {
         f.write_str("SourceTotp")
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    ImportedPasskeys as Passkeys, ImportedSubjects as Subjects, derive_subjects as subjects,
+    import_authenticator as authenticator, import_passkeys as passkeys,
+};

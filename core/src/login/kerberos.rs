@@ -8,7 +8,7 @@ mod token;
 use zeroize::Zeroizing;
 
 pub use self::token::{NegotiateToken, TokenFault};
-use super::directory::reinstate;
+use super::directory::clear_revocation;
 use super::second_factor::{self, FirstFactorResult};
 use super::session::{self, OpenSession, Session, SessionFault, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
@@ -24,7 +24,7 @@ use crate::state::{Activity, Capability, View};
 pub struct LogInWithKerberos {
     /// The client principal in the ticket, such as `ada@EXAMPLE.ORG`.
     pub principal: String,
-    /// [`NegotiateToken::authenticator`].
+    /// [`NegotiateToken::authenticator_hash`].
     pub authenticator: [u8; 32],
 }
 
@@ -91,14 +91,14 @@ impl Decision for LogInWithKerberos {
             return Err(KerberosFault::NotReady.into());
         }
         let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;
-        let name = self.name_in(&directory.kerberos_realm)?;
+        let name = self.strip_realm(&directory.kerberos_realm)?;
         let entry = second_factor::used_factor_id(&[b"kerberos", &self.authenticator]);
         if trigger(Mutant::KerberosReplayAccepted, on.state.entries.contains(&entry)) {
             return Err(KerberosFault::Replayed.into());
         }
         mutate!(KerberosMatchesLocalUser, {
             if let Some(user) = on.state.user(name)
-                && let Ok(passed) = second_factor::admit(on, name, user.sub, amr::KERBEROS)
+                && let Ok(passed) = second_factor::complete_first_factor(on, name, user.sub, amr::KERBEROS)
             {
                 return Ok((passed, Vec::new()));
             }
@@ -121,7 +121,7 @@ impl Decision for LogInWithKerberos {
                 _ => KerberosFault::NoUser,
             })
         })?;
-        changes.extend(reinstate(on.state, directory, &who.subject));
+        changes.extend(clear_revocation(on.state, directory, &who.subject));
         changes.push(Change::Void { entry, expiry: on.now.wall.after(KERBEROS_REPLAY_TTL), owner: None });
         Ok((passed, changes))
     }
@@ -129,7 +129,7 @@ impl Decision for LogInWithKerberos {
 
 impl LogInWithKerberos {
     /// The principal without its realm. Realms are case-sensitive (RFC 4120, section 6.1).
-    fn name_in(&self, realm: &str) -> Result<&str, KerberosFault> {
+    fn strip_realm(&self, realm: &str) -> Result<&str, KerberosFault> {
         let (name, own) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
         if trigger(Mutant::KerberosRealmUnchecked, own != realm) {
             return Err(KerberosFault::OtherRealm);
@@ -160,7 +160,7 @@ impl Question for MayNegotiate {
         }
         let Some(cookie) = self.cookie.clone() else { return Outcome::answer(true) };
         // A user with a valid session is here to sign in again, or as another user.
-        let is_over = |session| matches!(session, Err(SessionFault::Void(why)) if why != session::REVOKED);
+        let is_over = |session| matches!(session, Err(SessionFault::Void(why)) if why != session::REVOKED_MESSAGE);
         OpenSession { cookie }.decide(on).map(is_over)
     }
 }

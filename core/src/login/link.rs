@@ -21,7 +21,7 @@ use self::forgot_password::allows_self_reset;
 pub use self::forgot_password::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
 use super::account::{AccountFault, AddPasskey, BeginPasskeyRegistration, set_password};
 use super::encrypted::{self, DecryptError};
-use super::exposure::{self, Channel};
+use super::exposure::{self, CredentialChannel};
 use super::passkey;
 use super::password::LoginFault;
 use super::second_factor::{self, FirstFactorResult, Ticket};
@@ -31,8 +31,8 @@ use crate::codec;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
-    Activity, Credential, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission, Profile, Rejection, Sub,
-    View,
+    Activity, Credential, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
+    Profile, Sub, View,
 };
 use crate::time::Wall;
 
@@ -253,7 +253,7 @@ impl LinkPayload {
             dependencies: None,
             app: None,
         };
-        payload.dependencies = Some(LinkDependencies::of(on.state, &payload));
+        payload.dependencies = Some(LinkDependencies::for_payload(on.state, &payload));
         payload
     }
 
@@ -263,12 +263,12 @@ impl LinkPayload {
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
         Some(Link {
             address: address.into(),
-            expires: self.expires(),
+            expires: self.expires_at(),
             needs_trusted_mail: !self.is_by_exposed_mail(),
         })
     }
 
-    fn expires(&self) -> Wall {
+    fn expires_at(&self) -> Wall {
         Wall(self.created.0.saturating_add(self.purpose.ttl_ms()))
     }
 
@@ -297,24 +297,28 @@ impl LinkPayload {
         }
         let payload: LinkPayload = encrypted::decrypt_value(on, label, link).map_err(|fault| match fault {
             DecryptError::Invalid => LinkFault::Damaged.into(),
-            DecryptError::Missing(key) => EarlyExit::Missing(view.newer(key), LinkFault::Damaged),
+            DecryptError::Missing(key) => EarlyExit::Missing(view.newer_lookup(key), LinkFault::Damaged),
         })?;
         payload.validate(view, on.now.wall)?;
         Ok(payload)
     }
 
     fn validate(&self, view: &View, now: Wall) -> Result<(), EarlyExit<LinkFault>> {
-        let missing = |key| Err(EarlyExit::Missing(view.referenced(key), LinkFault::Void));
+        let missing = |key| Err(EarlyExit::Missing(view.reference_lookup(key), LinkFault::Void));
         let is_creator_unchanged = match view.check(self, now) {
             Ok(()) => true,
-            Err(Rejection::CreatorChanged) => false,
-            Err(Rejection::Unavailable) => return Err(LinkFault::NotReady.into()),
-            Err(Rejection::Expired) => return Err(LinkFault::Ended.into()),
+            Err(CredentialRejection::CreatorChanged) => false,
+            Err(CredentialRejection::Unavailable) => return Err(LinkFault::NotReady.into()),
+            Err(CredentialRejection::Expired) => return Err(LinkFault::Ended.into()),
             // The user may have been added, or enabled again, on another node a moment ago.
-            Err(Rejection::UnknownUser | Rejection::ReplacedUser | Rejection::DisabledUser) => {
+            Err(
+                CredentialRejection::UnknownUser
+                | CredentialRejection::ReplacedUser
+                | CredentialRejection::DisabledUser,
+            ) => {
                 return missing(DataKey::User(self.user.clone()));
             }
-            Err(Rejection::UnknownApiToken) => {
+            Err(CredentialRejection::UnknownApiToken) => {
                 return missing(DataKey::ApiToken(self.api_token().unwrap_or_default().to_owned()));
             }
             Err(_) => return Err(LinkFault::Void.into()),
@@ -339,7 +343,7 @@ impl LinkPayload {
                 Err(LinkFault::NotReady.into())
             }
             LinkCreator::User { user, .. } => {
-                Err(EarlyExit::Missing(view.referenced(DataKey::User(user.clone())), LinkFault::Void))
+                Err(EarlyExit::Missing(view.reference_lookup(DataKey::User(user.clone())), LinkFault::Void))
             }
         }
     }
@@ -356,28 +360,30 @@ impl LinkPayload {
     }
 
     /// Signs the user in for the change that the link is for. As after a password, a second factor comes first if the user has one.
-    fn admit(
+    fn sign_in_by_link(
         &self,
         on: &Context<'_>,
         presented: Option<&Session>,
     ) -> Result<Result<Session, Ticket>, EarlyExit<LinkFault>> {
         let is_theirs = |session: &&Session| session.user == self.user && session.sub == self.sub;
-        let passed = second_factor::admit_to_link(on, &self.user, self.sub, amr::LINK);
+        let passed = second_factor::complete_link_factor(on, &self.user, self.sub, amr::LINK);
         match passed.map_err(|_| LinkFault::NotReady)? {
-            FirstFactorResult::In(logged_in) => {
-                Ok(Ok(unrestricted(Session { sid: self.sid(), known: self.known_cutoffs(), ..logged_in.session })))
-            }
+            FirstFactorResult::In(logged_in) => Ok(Ok(lift_link_restriction(Session {
+                sid: self.sid(),
+                known: self.known_cutoffs(),
+                ..logged_in.session
+            }))),
             FirstFactorResult::Half(ticket) => {
                 let presented =
                     presented.filter(is_theirs).filter(|session| session.may_change(on.state, on.now.wall));
-                Ok(presented.cloned().map(unrestricted).ok_or(ticket))
+                Ok(presented.cloned().map(lift_link_restriction).ok_or(ticket))
             }
         }
     }
 }
 
 /// The session in which a link is used. The link counts as the password that it sets.
-fn unrestricted(mut session: Session) -> Session {
+fn lift_link_restriction(mut session: Session) -> Session {
     for method in session.amr.iter_mut().filter(|method| *method == amr::LINK) {
         *method = amr::PASSWORD.to_owned();
     }
@@ -385,7 +391,7 @@ fn unrestricted(mut session: Session) -> Session {
 }
 
 impl MakeLink {
-    fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> DecisionResult<Option<Link>, Refusal> {
+    fn create_link(&self, on: &Context<'_>, mailed_to: Option<&str>) -> DecisionResult<Option<Link>, Refusal> {
         Ok((self.build_payload(on, mailed_to)?.encrypt(on), Vec::new()))
     }
 
@@ -393,7 +399,7 @@ impl MakeLink {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
             return Err(EarlyExit::Missing(
-                view.newer(DataKey::User(name.to_owned())),
+                view.newer_lookup(DataKey::User(name.to_owned())),
                 Refusal::not_found("user", name),
             ));
         };
@@ -447,7 +453,7 @@ impl Decision for MakeLink {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
-        self.make(on, None)
+        self.create_link(on, None)
     }
 }
 
@@ -462,7 +468,7 @@ impl Decision for MakeMailedLink {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
-        self.like.make(on, Some(&self.address))
+        self.like.create_link(on, Some(&self.address))
     }
 }
 
@@ -474,8 +480,8 @@ impl Decision for ReadLink {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<LinkInfo, LinkFault> {
         let payload = LinkPayload::read(on, &self.link)?;
-        let ticket = payload.admit(on, self.session.as_ref())?.err();
-        let (expires, purpose) = (payload.expires(), payload.purpose);
+        let ticket = payload.sign_in_by_link(on, self.session.as_ref())?.err();
+        let (expires, purpose) = (payload.expires_at(), payload.purpose);
         let permits_enrolment = payload.permits_enrolment(on.state);
         Ok((
             LinkInfo { user: payload.user, purpose, expires, ticket, app: payload.app, permits_enrolment },
@@ -537,9 +543,10 @@ impl Decision for AddPasskeyByLink {
         enrolment::check_invitation(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
-            let (registration, changes) = AddPasskey { session: session.clone(), name, answer }.register(on)?;
+            let (registration, changes) =
+                AddPasskey { session: session.clone(), name, answer }.register_passkey(on)?;
             if !registration.is_verified {
-                return Err(passkey::UNVERIFIED.into());
+                return Err(passkey::USER_NOT_VERIFIED.into());
             }
             Ok((passkey::amr_value(registration.is_synced), session.with_revocation(on, changes)))
         };
@@ -562,7 +569,7 @@ fn with_link<T>(
     if payload.user != user || !purposes.contains(&payload.purpose) {
         return Err(LinkFault::Void.into());
     }
-    let mut session = payload.admit(on, presented)?.map_err(|_| LinkFault::SecondFactorFirst)?;
+    let mut session = payload.sign_in_by_link(on, presented)?.map_err(|_| LinkFault::SecondFactorFirst)?;
     let (answer, mut changes) = ask(&session).map_err(|stop| {
         stop.map(|fault| match fault {
             AccountFault::Login(LoginFault::NotReady) => LinkFault::NotReady,
@@ -572,16 +579,17 @@ fn with_link<T>(
     // A request without changes only views the link, and may come from a mail scanner.
     if !changes.is_empty() {
         changes.extend(payload.confirm_address(on));
-        let channel = payload.channel(on.state);
-        channel.record(on.state, &mut changes);
+        let channel = payload.credential_channel(on.state);
+        channel.record_exposure(on.state, &mut changes);
         if matches!(
             (&payload.creator, payload.purpose, channel),
-            (LinkCreator::Operator, LinkPurpose::Reset, Channel::Trusted)
+            (LinkCreator::Operator, LinkPurpose::Reset, CredentialChannel::Trusted)
         ) {
             exposure::restore_role(on.state, user, payload.sub, &mut changes)
                 .map_err(|invalid| LinkFault::Account(invalid.into()))?;
         }
-        session.is_exposed = exposure::after(on.state, user, &changes).is_some_and(|record| record.has_credential());
+        session.is_exposed =
+            exposure::exposure_after(on.state, user, &changes).is_some_and(|record| record.has_credential());
     }
     Ok(((session, answer), changes))
 }

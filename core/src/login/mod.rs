@@ -66,11 +66,11 @@ pub use own_profile::{
 };
 pub use passkey::{BeginPasskeyLogin, LogInWithPasskey};
 pub use password::{IssuedSession, LogIn, LoginFault};
-pub use password_rules::{Weakness, check_password};
+pub use password_rules::{PasswordWeakness, check_password};
 pub use renewal::{RenewSession, RenewedSession};
 pub use second_factor::{
     FactorProof, FirstFactorResult, ReadTicket, SecondFactorOptions, TRUST_TTL_MS, Ticket, TrustBrowser,
-    VerifySecondFactor, admit,
+    VerifySecondFactor, complete_first_factor,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
 pub use session_list::ListSession;
@@ -84,8 +84,8 @@ pub use self::{
     ConfirmAuthenticator as NewAuthenticator, DisableSecondFactor as StopSecondFactor, EnrolmentResult as Enrolled,
     EnrolmentStatus as Enrolling, ExternalIdentity as Vouched, FirstFactorResult as Passed,
     IsDirectoryAccountInactive as HasEnded, IssueBrowserSession as KeepInBrowser, IssuedSession as LoggedIn,
-    LinkInfo as Opened, LinkUpstream as TieUpstream, PlainRecoveryCodes as Codes, RecheckOutcome as Rechecked,
-    RenewedSession as Renewed, RequestedResetLink as Forgotten, SecondFactorOptions as Awaited,
-    UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor, audit_client_id as client_in_trail,
-    audit_user_name as name_in_trail,
+    LinkInfo as Opened, LinkUpstream as TieUpstream, PasswordWeakness as Weakness, PlainRecoveryCodes as Codes,
+    RecheckOutcome as Rechecked, RenewedSession as Renewed, RequestedResetLink as Forgotten,
+    SecondFactorOptions as Awaited, UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor,
+    audit_client_id as client_in_trail, audit_user_name as name_in_trail, complete_first_factor as admit,
 };

@@ -41,14 +41,14 @@ pub struct CredentialNotice {
 
 impl CredentialNotice {
     /// The notices for making `changes` to the state `before`.
-    pub(crate) fn all_for(changes: &[Change], before: &View) -> Vec<CredentialNotice> {
+    pub(crate) fn from_changes(changes: &[Change], before: &View) -> Vec<CredentialNotice> {
         if changes.is_empty() || !before.notifies_credential_changes() {
             return Vec::new();
         }
         // Only the last change of each cell takes effect.
         let cells = BTreeMap::from_iter(changes.iter().filter_map(|change| Some((change.cell()?, change))));
         let mut users: BTreeMap<&str, BTreeSet<CredentialEvent>> = BTreeMap::new();
-        for (user, event) in cells.values().filter_map(|change| event_of(change, before)) {
+        for (user, event) in cells.values().filter_map(|change| credential_event(change, before)) {
             users.entry(user).or_default().insert(event);
         }
         for (cell, change) in &cells {
@@ -68,7 +68,7 @@ impl CredentialNotice {
 }
 
 /// The user whose credentials a change affects, and how.
-fn event_of<'a>(change: &'a Change, before: &'a View) -> Option<(&'a str, CredentialEvent)> {
+fn credential_event<'a>(change: &'a Change, before: &'a View) -> Option<(&'a str, CredentialEvent)> {
     use CredentialEvent::*;
     let cell = change.cell()?;
     let (id, value) = (&*cell.id, if let Change::Put(_, value) = change { Some(value) } else { None });

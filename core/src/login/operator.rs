@@ -17,7 +17,7 @@ pub const PREFLIGHT_HEADER: &str = "symbolon-preflight";
 pub const WINDOW_MS: u64 = 30_000;
 
 /// A prefix of everything that is signed here, so that no other signature of the same key is valid as a request.
-const TAG: &[u8] = b"symbolon operator request 1\0";
+const DOMAIN_SEPARATOR: &[u8] = b"symbolon operator request 1\0";
 const NONCE_BYTES: usize = 16;
 const SIGNATURE_BYTES: usize = 64;
 
@@ -92,5 +92,5 @@ fn signing_input(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part);
     }
-    [TAG, &request.node, &proof.signed.0.to_be_bytes(), &proof.nonce, &hash.finalize()].concat()
+    [DOMAIN_SEPARATOR, &request.node, &proof.signed.0.to_be_bytes(), &proof.nonce, &hash.finalize()].concat()
 }

@@ -1,5 +1,5 @@
-//! What users change about their own profile: the display name, and the email address. A new address stays pending
-//! until a link that was mailed to it confirms it.
+//! Self-service changes to a user's display name and email address. A new address stays pending until the user
+//! confirms it through a link that is sent to it.
 
 use minicbor::{Decode, Encode};
 use serde_json::json;
@@ -111,7 +111,7 @@ struct EmailLinkPayload {
 }
 
 /// The user of a session that is still valid on the newest state.
-fn user_of<'a>(on: &Context<'a>, session: &Session) -> Result<User<'a>, AccountFault> {
+fn session_user<'a>(on: &Context<'a>, session: &Session) -> Result<User<'a>, AccountFault> {
     session.revalidate(on)?;
     on.state.user(&session.user).ok_or(AccountFault::SignInAgain)
 }
@@ -132,7 +132,7 @@ impl Decision for SetDisplayName {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        let (user, key) = (user_of(on, &self.session)?, &self.session.user);
+        let (user, key) = (session_user(on, &self.session)?, &self.session.user);
         check_unmanaged(on.state, key, "name")?;
         let name = Some(display_name(&self.name)).filter(|name| !name.is_empty());
         if name == user.profile.name {
@@ -164,7 +164,7 @@ impl Decision for RequestEmailChange {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {
         self.session.check_recent(on)?;
-        let (user, key) = (user_of(on, &self.session)?, &self.session.user);
+        let (user, key) = (session_user(on, &self.session)?, &self.session.user);
         check_unmanaged(on.state, key, "email")?;
         let address = email_address(&self.address)?;
         if !on.state.may_choose_address(key, &address) {
@@ -177,7 +177,7 @@ impl Decision for RequestEmailChange {
         let content = EmailLinkPayload { user: key.clone(), sub: user.sub, address: address.clone(), id };
         let value = encrypted::encrypt_value(on, LABEL, &content).ok_or(LoginFault::NotReady)?;
         let url = format!("{}/ui/confirm-email/{}", on.state.config.issuer.trim_end_matches('/'), *value);
-        let known = on.state.cutoffs(&EmailChange::subjects(key)).to_text();
+        let known = on.state.cutoffs(&EmailChange::cutoff_subjects(key)).to_text();
         let former = user.profile.email.clone();
         let pending = EmailChange { sub: user.sub, address: address.clone(), former, id, expires, known };
         let confirmation =
@@ -197,7 +197,7 @@ impl Decision for CancelEmailChange {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        user_of(on, &self.session)?;
+        session_user(on, &self.session)?;
         let key = &self.session.user;
         let stored = on.state.value(EmailChange::COLLECTION, key);
         Ok(((), stored.map(|_| Change::remove::<EmailChange>(key)).into_iter().collect()))
@@ -212,7 +212,7 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Early
     }
     let content: EmailLinkPayload = encrypted::decrypt_value(on, LABEL, link).map_err(|fault| match fault {
         DecryptError::Invalid => EmailLinkFault::Invalid.into(),
-        DecryptError::Missing(key) => EarlyExit::Missing(view.newer(key), EmailLinkFault::Invalid),
+        DecryptError::Missing(key) => EarlyExit::Missing(view.newer_lookup(key), EmailLinkFault::Invalid),
     })?;
     let EmailLinkPayload { user: key, sub, address, id } = content;
     let pending = view.pending_email(&key, on.now.wall);
@@ -226,7 +226,7 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Early
     };
     let Some(user) = view.user(&key).filter(is_valid) else {
         // The request may have been made on another node a moment ago.
-        return Err(EarlyExit::Missing(view.referenced(DataKey::User(key)), EmailLinkFault::Invalid));
+        return Err(EarlyExit::Missing(view.reference_lookup(DataKey::User(key)), EmailLinkFault::Invalid));
     };
     let replaced = user.profile.email.clone().filter(|former| *former != address);
     Ok((EmailLink { user: key, address, replaced, was_verified: user.profile.verified_address().is_some() }, user))
@@ -259,7 +259,7 @@ impl Decision for ConfirmEmailChange {
         if key != self.user {
             return Err(EmailLinkFault::Invalid.into());
         }
-        let is_name_of_another = on.state.find_named(address).is_some_and(|other| *other != *key);
+        let is_name_of_another = on.state.find_by_username(address).is_some_and(|other| *other != *key);
         if is_name_of_another || on.state.is_address_of_another(address, key) {
             return Err(EmailLinkFault::Taken.into());
         }

@@ -21,7 +21,7 @@ use crate::time::Wall;
 /// A challenge may be answered for this long.
 const CHALLENGE_TTL_MS: u64 = 5 * 60 * 1000;
 /// The error for a passkey that is used as the only factor without user verification.
-pub(super) const UNVERIFIED: LoginFault =
+pub(super) const USER_NOT_VERIFIED: LoginFault =
     LoginFault::Passkey("the authenticator did not verify your identity with a PIN or biometrics");
 
 /// Returns the options for a passkey sign-in. After a first factor they list that user's passkeys; otherwise any
@@ -57,7 +57,7 @@ pub(super) enum Ceremony {
 }
 
 impl Ceremony {
-    fn label(self) -> &'static [u8] {
+    fn encryption_label(self) -> &'static [u8] {
         match self {
             Ceremony::SignIn => b"symbolon passkey sign-in v1",
             Ceremony::Register => b"symbolon new passkey v1",
@@ -66,14 +66,14 @@ impl Ceremony {
 }
 
 /// Creates a challenge, in the encoding used in WebAuthn options and client data.
-pub(super) fn challenge(
+pub(super) fn create_challenge(
     on: &Context<'_>,
     purpose: Ceremony,
     binding: &[u8],
 ) -> Result<Zeroizing<String>, LoginFault> {
     let expires = Wall(on.now.wall.0.saturating_add(CHALLENGE_TTL_MS));
     let challenge = Challenge { binding: Sha256::digest(binding).into(), expires };
-    encrypted::encrypt_value(on, purpose.label(), &challenge).ok_or(LoginFault::NotReady)
+    encrypted::encrypt_value(on, purpose.encryption_label(), &challenge).ok_or(LoginFault::NotReady)
 }
 
 /// Checks that a challenge is authentic, unexpired, unused and bound to this browser. Returns the change that marks
@@ -86,13 +86,14 @@ pub(super) fn consume_challenge(
 ) -> Result<Change, EarlyExit<LoginFault>> {
     let refused = LoginFault::Passkey;
     let presented = answer.challenge().ok_or(refused("the browser's client data is malformed"))?;
-    let opened = encrypted::decrypt_value(on, purpose.label(), &presented).map_err(|fault| match fault {
-        DecryptError::Invalid => refused("the challenge is invalid").into(),
-        DecryptError::Missing(data_key) => EarlyExit::Missing(
-            on.state.newer(data_key),
-            refused("no reachable node has the key to verify the challenge"),
-        ),
-    })?;
+    let opened =
+        encrypted::decrypt_value(on, purpose.encryption_label(), &presented).map_err(|fault| match fault {
+            DecryptError::Invalid => refused("the challenge is invalid").into(),
+            DecryptError::Missing(data_key) => EarlyExit::Missing(
+                on.state.newer_lookup(data_key),
+                refused("no reachable node has the key to verify the challenge"),
+            ),
+        })?;
     let Challenge { binding: expected, expires } = opened;
     if expected != Sha256::digest(binding)[..] {
         return Err(refused("the challenge was issued to another browser").into());
@@ -113,7 +114,7 @@ pub(super) fn consume_challenge(
 /// The relying party of this cluster.
 pub(super) fn relying_party(on: &Context<'_>) -> Result<RelyingParty, LoginFault> {
     let problem = "passkeys require an issuer URL with a host name, not an IP address";
-    RelyingParty::of(&on.state.config.issuer).ok_or(LoginFault::Passkey(problem))
+    RelyingParty::for_issuer(&on.state.config.issuer).ok_or(LoginFault::Passkey(problem))
 }
 
 /// The authentication method (RFC 8176) of a passkey.
@@ -127,7 +128,7 @@ pub(super) fn base64url(bytes: &[u8]) -> String {
 }
 
 /// Credentials, as browsers expect them in options.
-pub(super) fn descriptors(passkeys: &[&Passkey]) -> Vec<Value> {
+pub(super) fn credential_descriptors(passkeys: &[&Passkey]) -> Vec<Value> {
     let describe = |key: &&Passkey| json!({ "type": "public-key", "id": base64url(&key.credential) });
     passkeys.iter().map(describe).collect()
 }
@@ -143,13 +144,13 @@ impl Decision for BeginPasskeyLogin {
         let ticket = PendingLogin::read(on, &self.browser).ok();
         let own =
             ticket.as_ref().map(|first_factor| on.state.usable_passkeys(&first_factor.user)).unwrap_or_default();
-        let challenge = challenge(on, Ceremony::SignIn, self.browser.as_bytes())?;
+        let challenge = create_challenge(on, Ceremony::SignIn, self.browser.as_bytes())?;
         let rp_ids = rp_ids(on.state, relying_party(on)?.id, &own);
         let mut options = json!({
             "challenge": *challenge,
             "rpId": rp_ids[0],
             "timeout": CHALLENGE_TTL_MS,
-            "allowCredentials": descriptors(&own),
+            "allowCredentials": credential_descriptors(&own),
             "userVerification": if ticket.is_some() { "preferred" } else { "required" },
         });
         // A browser looks for passkeys under one ID at a time, so the page tries these in turn.
@@ -209,7 +210,7 @@ impl LogInWithPasskey {
         let consumed = consume_challenge(on, Ceremony::SignIn, self.browser.as_bytes(), &self.answer)?;
         let passkey = on.state.passkey(&self.answer.id).ok_or_else(|| {
             let data_key = DataKey::Passkey(Passkey::lookup_id(&self.answer.id));
-            EarlyExit::Missing(on.state.newer(data_key), refused("it is not registered to an active user"))
+            EarlyExit::Missing(on.state.newer_lookup(data_key), refused("it is not registered to an active user"))
         })?;
         let Passkey { owner, sub, is_synced, key, .. } = passkey;
         let mut party = relying_party(on)?;
@@ -234,7 +235,7 @@ impl LogInWithPasskey {
             // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner presented to
             // it.
             Err(_) if presented.is_verified => second_factor::open_session(on, owner, *sub, &[method, amr::MFA])?,
-            Err(_) => return Err(UNVERIFIED.into()),
+            Err(_) => return Err(USER_NOT_VERIFIED.into()),
         };
         Ok((opened, vec![consumed]))
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::directory::reinstate;
+use super::directory::clear_revocation;
 use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
@@ -128,7 +128,7 @@ impl LogIn {
     fn authenticate(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, LoginFault> {
         let (state, typed) = (on.state, self.username.as_str());
         let is_local = |name: &Arc<str>| local_credential(state, name).is_some();
-        let named = state.find_named(typed);
+        let named = state.find_by_username(typed);
         let (user, directory) = match state.directory() {
             // Directory users may sign in with their email address. A user with the same address and a local password
             // takes precedence.
@@ -141,23 +141,26 @@ impl LogIn {
             (None, Some(directory)) => return self.check_in_directory(on, directory),
             (user, _) => user.as_deref().unwrap_or_default(),
         };
-        match (self.check(on, name)?, directory) {
-            (Some(sub), _) => Ok((second_factor::admit(on, name, sub, amr::PASSWORD)?, self.upgrade(on, name, sub)?)),
+        match (self.verify_password(on, name)?, directory) {
+            (Some(sub), _) => Ok((
+                second_factor::complete_first_factor(on, name, sub, amr::PASSWORD)?,
+                self.upgrade_hash(on, name, sub)?,
+            )),
             (None, Some(directory)) => self.check_in_directory(on, directory),
-            (None, None) => Err(self.fail(on, LoginFault::BadCredentials)),
+            (None, None) => Err(self.reject_unless_stale(on, LoginFault::BadCredentials)),
         }
     }
 
     /// Returns the user's subject identifier if the password is correct. An unknown name costs the same work, so that
     /// timing does not reveal it.
-    fn check(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, EarlyExit<LoginFault>> {
+    fn verify_password(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, EarlyExit<LoginFault>> {
         let user = on.state.user(name).filter(|user| !user.is_disabled && local_credential(on.state, name).is_some());
         let known = user.map(|_| on.state.passwords(name)).unwrap_or_default();
         let hashes: Option<Vec<&str>> = known.iter().map(|one| on.state.password_hash(name, one)).collect();
         let (user, hashes) = (user.filter(|_| hashes.is_some()), hashes.unwrap_or_default());
         // Concurrent password changes leave several hashes, and the password must match all of them.
         for hash in if hashes.is_empty() { &[DUMMY_HASH][..] } else { &hashes } {
-            match on.known.verified(hash) {
+            match on.known.password_matches(hash) {
                 None => {
                     let (password, hash) = (self.password.clone(), (*hash).to_owned());
                     return Err(EarlyExit::Work(Work::VerifyPassword { password, hash }));
@@ -171,12 +174,12 @@ impl LogIn {
 
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
-    fn upgrade(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
+    fn upgrade_hash(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
         let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.may(Activity::Issue(on.now))) else {
             return Ok(Vec::new());
         };
         let work = || EarlyExit::Work(Work::HashPassword { password: self.password.clone() });
-        let hash = on.known.hashed().ok_or_else(work)?.to_owned();
+        let hash = on.known.new_password_hash().ok_or_else(work)?.to_owned();
         let change = mutate!(
             RehashRewritesCredential,
             Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true }),
@@ -187,9 +190,9 @@ impl LogIn {
 
     /// Rejects the sign-in unless a peer has newer data: the user may just have been added there, or changed their
     /// password.
-    fn fail(&self, on: &Context<'_>, fault: LoginFault) -> EarlyExit<LoginFault> {
+    fn reject_unless_stale(&self, on: &Context<'_>, fault: LoginFault) -> EarlyExit<LoginFault> {
         let user_key = on.state.resolve_login_name(&self.username);
-        EarlyExit::Missing(on.state.newer(DataKey::User(user_key.to_string())), fault)
+        EarlyExit::Missing(on.state.newer_lookup(DataKey::User(user_key.to_string())), fault)
     }
 
     fn check_in_directory(
@@ -199,7 +202,7 @@ impl LogIn {
     ) -> DecisionResult<FirstFactorResult, LoginFault> {
         // Some directories report success for a name without a password (RFC 4513, section 5.1.2).
         if self.password.is_empty() || self.username.is_empty() {
-            return Err(self.fail(on, LoginFault::BadCredentials));
+            return Err(self.reject_unless_stale(on, LoginFault::BadCredentials));
         }
         // The directory may know a renamed user by the alias, or only by the original name.
         let renamed = on
@@ -213,9 +216,9 @@ impl LogIn {
                 (subject.clone(), claims.clone())
             }
             Some(DirectoryResponse::Person { .. } | DirectoryResponse::Nobody) => {
-                return Err(self.fail(on, LoginFault::BadCredentials));
+                return Err(self.reject_unless_stale(on, LoginFault::BadCredentials));
             }
-            Some(DirectoryResponse::Silent) => return Err(self.fail(on, LoginFault::DirectorySilent)),
+            Some(DirectoryResponse::Silent) => return Err(self.reject_unless_stale(on, LoginFault::DirectorySilent)),
             None => {
                 let username = retry.map_or(self.username.as_str(), |(key, _)| key).to_owned();
                 let password = self.password.clone();
@@ -231,7 +234,7 @@ impl LogIn {
                 _ => LoginFault::BadCredentials,
             })
         })?;
-        changes.extend(reinstate(on.state, directory, &identity.subject));
+        changes.extend(clear_revocation(on.state, directory, &identity.subject));
         Ok((result, changes))
     }
 }

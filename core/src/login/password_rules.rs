@@ -13,8 +13,8 @@ use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
 
 /// Common passwords in lowercase, one per line, sorted by byte value.
-const COMMON: &str = include_str!("../../data/common-passwords/list.txt");
-/// The lengths of the entries in [`COMMON`].
+const COMMON_PASSWORDS: &str = include_str!("../../data/common-passwords/list.txt");
+/// The lengths of the entries in [`COMMON_PASSWORDS`].
 const COMMON_CHARS: std::ops::RangeInclusive<usize> = 4..=24;
 /// The required length after predictable parts are discounted.
 const MIN_EFFECTIVE_CHARS: usize = 8;
@@ -38,7 +38,7 @@ const SEQUENCES: [&str; 9] = [
 /// Why a password is not acceptable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.message().text)]
-pub enum Weakness {
+pub enum PasswordWeakness {
     /// It has fewer characters than this minimum.
     Short(usize),
     /// It consists mostly of the user's names or email address.
@@ -49,27 +49,27 @@ pub enum Weakness {
     Repetitive,
 }
 
-impl Weakness {
+impl PasswordWeakness {
     /// The error's message, with its ID and arguments.
     pub fn message(&self) -> Message {
         match self {
-            Weakness::Short(count) => Message::new(
+            PasswordWeakness::Short(count) => Message::new(
                 "account_password_too_short",
                 "the new password must have at least {count} characters",
                 &[count],
             ),
-            Weakness::Personal => Message::new(
+            PasswordWeakness::Personal => Message::new(
                 "account_password_personal",
                 "the password is based on the user's name or email address: choose several unrelated words \
                  instead",
                 &[],
             ),
-            Weakness::Common => Message::new(
+            PasswordWeakness::Common => Message::new(
                 "account_password_common",
                 "the password is based on a common password: choose several unrelated words instead",
                 &[],
             ),
-            Weakness::Repetitive => Message::new(
+            PasswordWeakness::Repetitive => Message::new(
                 "account_password_repetitive",
                 "the password consists mostly of repetitions or sequences: choose several unrelated words instead",
                 &[],
@@ -78,8 +78,8 @@ impl Weakness {
     }
 }
 
-impl From<Weakness> for Invalid {
-    fn from(weakness: Weakness) -> Invalid {
+impl From<PasswordWeakness> for Invalid {
+    fn from(weakness: PasswordWeakness) -> Invalid {
         Invalid::with_message("password", weakness.message())
     }
 }
@@ -94,7 +94,7 @@ impl View {
     ///
     /// # Errors
     /// The reason why the password is not acceptable.
-    pub fn check_new_password(&self, user: &str, profile: &Profile, password: &str) -> Result<(), Weakness> {
+    pub fn check_new_password(&self, user: &str, profile: &Profile, password: &str) -> Result<(), PasswordWeakness> {
         let Profile { name, given_name, family_name, middle_name, nickname, email, .. } = profile;
         let names = [name, given_name, family_name, middle_name, nickname, email].into_iter().flatten();
         let mut names: Vec<&str> = names.map(String::as_str).chain([user]).collect();
@@ -110,7 +110,7 @@ impl View {
         user: &str,
         profile: &Profile,
         password: &str,
-    ) -> Result<(), Weakness> {
+    ) -> Result<(), PasswordWeakness> {
         let has_policy = self.policies().check_passwords || self.min_password_chars() > MIN_PASSWORD_CHARS;
         match trigger(Mutant::PasswordPolicyIgnored, has_policy) {
             true => self.check_new_password(user, profile, password),
@@ -123,11 +123,11 @@ impl View {
 ///
 /// # Errors
 /// The reason why the password is not acceptable.
-pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Result<(), Weakness> {
+pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Result<(), PasswordWeakness> {
     // The length is that of the normal form, in which a letter and its accent are one character.
     let form = normalize_password(password);
     if form.chars().count() < min_chars {
-        return Err(Weakness::Short(min_chars));
+        return Err(PasswordWeakness::Short(min_chars));
     }
     let chars: Zeroizing<Vec<char>> =
         Zeroizing::new(form.chars().flat_map(char::to_lowercase).take(MAX_EXAMINED_CHARS).collect());
@@ -136,11 +136,11 @@ pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Resul
     if !is_weak(true, &names) {
         Ok(())
     } else if is_weak(false, &[]) {
-        Err(Weakness::Repetitive)
+        Err(PasswordWeakness::Repetitive)
     } else if is_weak(false, &names) || !is_weak(true, &[]) {
-        Err(Weakness::Personal)
+        Err(PasswordWeakness::Personal)
     } else {
-        Err(Weakness::Common)
+        Err(PasswordWeakness::Common)
     }
 }
 
@@ -175,7 +175,7 @@ fn part_cost(chars: &[char], start: usize, uses_common: bool, names: &[String]) 
         return Some(1);
     }
     let text: Zeroizing<String> = Zeroizing::new(part.iter().collect());
-    let spellings = [spelled_out(part, 'i'), spelled_out(part, 'l')];
+    let spellings = [undo_leetspeak(part, 'i'), undo_leetspeak(part, 'l')];
     let mut spellings = spellings.iter().chain([&text]);
     if spellings.clone().any(|spelling| names.contains(spelling)) {
         Some(1)
@@ -187,7 +187,7 @@ fn part_cost(chars: &[char], start: usize, uses_common: bool, names: &[String]) 
 }
 
 /// Replaces digits and symbols by the letters that they resemble. `one` is the letter for `1`.
-fn spelled_out(part: &[char], one: char) -> Zeroizing<String> {
+fn undo_leetspeak(part: &[char], one: char) -> Zeroizing<String> {
     let letter = |c: &char| match *c {
         '0' => 'o',
         '1' | '!' => one,
@@ -209,9 +209,9 @@ fn is_year(text: &str) -> bool {
     text.len() == 4 && text.parse().is_ok_and(|year: u16| (1900..2100).contains(&year))
 }
 
-/// A binary search over the lines of [`COMMON`], which needs no index.
+/// A binary search over the lines of [`COMMON_PASSWORDS`], which needs no index.
 fn is_common(word: &str) -> bool {
-    let mut lines = COMMON;
+    let mut lines = COMMON_PASSWORDS;
     while !lines.is_empty() {
         let start = lines[..lines.len() / 2].rfind('\n').map_or(0, |newline| newline + 1);
         let (line, rest) = lines[start..].split_once('\n').unwrap_or((&lines[start..], ""));
@@ -232,8 +232,8 @@ mod tests {
 
     #[test]
     fn every_listed_password_is_found_and_no_other() {
-        assert!(COMMON.is_ascii() && COMMON.lines().is_sorted());
-        assert!(COMMON.lines().all(|line| COMMON_CHARS.contains(&line.len()) && is_common(line)));
+        assert!(COMMON_PASSWORDS.is_ascii() && COMMON_PASSWORDS.lines().is_sorted());
+        assert!(COMMON_PASSWORDS.lines().all(|line| COMMON_CHARS.contains(&line.len()) && is_common(line)));
         assert!(
             ["", "!", "passwor\u{e9}", "zzzzzzzzzzzzzzzzzzzzzzzzzz", "pass\nword"]
                 .iter()
@@ -245,23 +245,23 @@ mod tests {
     fn predictable_passwords_are_refused_with_their_reason() {
         let long_run = "ab".repeat(500);
         let cases = [
-            ("kqz7-vw", Weakness::Short(12)),
-            ("password1234", Weakness::Common),
-            ("Password2026!", Weakness::Common),
-            ("P@ssw0rd1234!", Weakness::Common),
-            ("passwordpassword", Weakness::Common),
-            ("iloveyou12345", Weakness::Common),
-            ("aaaaaaaaaaaa", Weakness::Repetitive),
-            ("            ", Weakness::Repetitive),
-            ("123456789012", Weakness::Repetitive),
-            ("zyxwvutsrqpo", Weakness::Repetitive),
-            ("qwertyuiop123", Weakness::Repetitive),
-            ("x7k!x7k!x7k!", Weakness::Repetitive),
-            (long_run.as_str(), Weakness::Repetitive),
-            ("jtorvund2026!", Weakness::Personal),
-            ("JO\u{301}NI\u{301}NA torvund", Weakness::Personal),
-            ("T0rvund-acme-1", Weakness::Personal),
-            ("jt@acme-works.example", Weakness::Personal),
+            ("kqz7-vw", PasswordWeakness::Short(12)),
+            ("password1234", PasswordWeakness::Common),
+            ("Password2026!", PasswordWeakness::Common),
+            ("P@ssw0rd1234!", PasswordWeakness::Common),
+            ("passwordpassword", PasswordWeakness::Common),
+            ("iloveyou12345", PasswordWeakness::Common),
+            ("aaaaaaaaaaaa", PasswordWeakness::Repetitive),
+            ("            ", PasswordWeakness::Repetitive),
+            ("123456789012", PasswordWeakness::Repetitive),
+            ("zyxwvutsrqpo", PasswordWeakness::Repetitive),
+            ("qwertyuiop123", PasswordWeakness::Repetitive),
+            ("x7k!x7k!x7k!", PasswordWeakness::Repetitive),
+            (long_run.as_str(), PasswordWeakness::Repetitive),
+            ("jtorvund2026!", PasswordWeakness::Personal),
+            ("JO\u{301}NI\u{301}NA torvund", PasswordWeakness::Personal),
+            ("T0rvund-acme-1", PasswordWeakness::Personal),
+            ("jt@acme-works.example", PasswordWeakness::Personal),
         ];
         for (password, weakness) in cases {
             assert_eq!(check_password(password, 12, &NAMES), Err(weakness), "{password}");

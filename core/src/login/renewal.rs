@@ -1,5 +1,5 @@
-//! Signing in where a session cookie already exists. The same user continues the session, so that one sign-out reaches
-//! all its apps; any other sign-in ends it.
+//! Handles a sign-in from a browser that already has a session. If the user is the same, the session continues, so
+//! that one sign-out reaches all its apps. Any other sign-in ends it.
 //!
 //! A continued session keeps its id and gets a new cookie. Earlier cookies stay valid until they expire, but gain
 //! nothing: each has its own `authenticated`, `amr` and `expires`. So neither a stolen nor a planted cookie profits
@@ -43,16 +43,17 @@ impl Decision for RenewSession {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
-        let former = session::revocable_session(on, &self.former);
-        let former = mutate!(SessionNotContinued, former, { None });
-        let (session, replaced, change) = match former.as_ref().and_then(|former| self.continued(on, former)) {
-            Some(session) => {
-                let change = keep_clients(on.state, &session);
-                (session, None, change)
-            }
-            None => (self.session.clone(), former, None),
-        };
-        let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
+        let previous = session::revocable_session(on, &self.former);
+        let previous = mutate!(SessionNotContinued, previous, { None });
+        let (session, replaced, change) =
+            match previous.as_ref().and_then(|previous| self.continue_session(on, previous)) {
+                Some(session) => {
+                    let change = keep_clients(on.state, &session);
+                    (session, None, change)
+                }
+                None => (self.session.clone(), previous, None),
+            };
+        let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((RenewedSession { logged_in: IssuedSession { cookie, session }, replaced }, change.into_iter().collect()))
     }
 }
@@ -62,29 +63,29 @@ impl RenewSession {
     ///
     /// The cutoffs are those of the new sign-in alone. A cutoff that only the former cookie lists may stand for a new
     /// password, and this node has then just accepted the old one.
-    fn continued(&self, on: &Context<'_>, former: &Session) -> Option<Session> {
+    fn continue_session(&self, on: &Context<'_>, previous: &Session) -> Option<Session> {
         let (view, fresh) = (on.state, &self.session);
-        let is_same_user = enforce(Mutant::OtherUsersSessionContinued, former.sub == fresh.sub);
-        if !is_same_user || session::has_ended(view, former, on.now.wall) {
+        let is_same_user = enforce(Mutant::OtherUsersSessionContinued, previous.sub == fresh.sub);
+        if !is_same_user || session::has_ended(view, previous, on.now.wall) {
             return None;
         }
         // An older build keeps a sign-out only until the cookie that it saw expires, so all cookies must expire together.
         let capability = Capability::SESSION_RENEWAL;
         let may_differ = view.supports(capability) && view.members_without(capability).is_empty();
-        let expires = if may_differ { fresh.expires } else { former.expires };
-        if expires > former.began.after(MAX_SESSION_AGE) {
+        let expires = if may_differ { fresh.expires } else { previous.expires };
+        if expires > previous.began.after(MAX_SESSION_AGE) {
             return None;
         }
-        let mut earlier_sign_ins = [&former.earlier_sign_ins[..], &[former.authenticated]].concat();
+        let mut earlier_sign_ins = [&previous.earlier_sign_ins[..], &[previous.authenticated]].concat();
         earlier_sign_ins.drain(..earlier_sign_ins.len().saturating_sub(MAX_EARLIER_SIGN_INS));
-        Some(Session { sid: former.sid, began: former.began, expires, earlier_sign_ins, ..fresh.clone() })
+        Some(Session { sid: previous.sid, began: previous.began, expires, earlier_sign_ins, ..fresh.clone() })
     }
 }
 
 /// Keeps the record of a session's clients until its new cookie expires. The record is written even if this node has
 /// none, because a peer may have one, and the later expiry wins the merge.
 fn keep_clients(view: &View, session: &Session) -> Option<Change> {
-    let entry = SessionClients::entry(session.sid);
+    let entry = SessionClients::entry_id(session.sid);
     let is_kept = view.entries.expiry(&entry).is_some_and(|expiry| expiry >= session.expires);
     mutate!(RenewedSessionForgetsApps, { return None });
     if is_kept {

@@ -15,8 +15,8 @@ use crate::config::CUTOFF_TTL;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, CutoffSubject, DataKey, EntryId, EntryKind, RecoveryCodes, Rejection, Requirements,
-    Revocable, Sub, TotpKey, Validity,
+    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, EntryKind, RecoveryCodes,
+    Requirements, Revocable, Sub, TotpKey, Validity,
 };
 use crate::time::Wall;
 
@@ -151,24 +151,29 @@ struct TrustedBrowserCookie {
 ///
 /// # Errors
 /// Fails if this node is not ready to open sessions.
-pub fn admit(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Result<FirstFactorResult, LoginFault> {
+pub fn complete_first_factor(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    first: &str,
+) -> Result<FirstFactorResult, LoginFault> {
     if on.state.must_enrol(user) {
         return EnrolmentTicket::issue(on, PendingLogin::new(on, user, sub, first), false)
             .map(FirstFactorResult::Half);
     }
-    admit_to_link(on, user, sub, first)
+    complete_link_factor(on, user, sub, first)
 }
 
-/// Like [`admit`], but a user who must enrol passes: a link sets their password first. No node accepts the cookie of such
+/// Like [`complete_first_factor`], but a user who must enrol passes: a link sets their password first. No node accepts the cookie of such
 /// a session.
-pub(super) fn admit_to_link(
+pub(super) fn complete_link_factor(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
     first: &str,
 ) -> Result<FirstFactorResult, LoginFault> {
     match on.state.asks_second_factor(user) {
-        true => PendingLogin::new(on, user, sub, first).ticket(on).map(FirstFactorResult::Half),
+        true => PendingLogin::new(on, user, sub, first).issue_ticket(on).map(FirstFactorResult::Half),
         false => open_session(on, user, sub, &[first]).map(FirstFactorResult::In),
     }
 }
@@ -183,7 +188,7 @@ where
     }
     encrypted::decrypt_value(on, label, ticket).map_err(|fault| match fault {
         DecryptError::Invalid => LoginFault::TooLate.into(),
-        DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer(key), LoginFault::TooLate),
+        DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), LoginFault::TooLate),
     })
 }
 
@@ -196,20 +201,24 @@ pub(super) fn open_session(
 ) -> Result<IssuedSession, LoginFault> {
     let opened = Some(on.state)
         .filter(|state| state.may(Activity::Issue(on.now)))
-        .and_then(|_| session::issue(on, user, sub, amr));
+        .and_then(|_| session::issue_session(on, user, sub, amr));
     opened.map(|(cookie, session)| IssuedSession { cookie, session }).ok_or(LoginFault::NotReady)
 }
 
 /// Sets the authentication time of a new session to that at an upstream provider, if there is one.
-pub(super) fn backdate(on: &Context<'_>, new: IssuedSession, at: Option<Wall>) -> Result<IssuedSession, LoginFault> {
+pub(super) fn backdate_session(
+    on: &Context<'_>,
+    new: IssuedSession,
+    at: Option<Wall>,
+) -> Result<IssuedSession, LoginFault> {
     let Some(at) = at else { return Ok(new) };
     let session = session::Session { authenticated: at.min(on.now.wall), ..new.session };
-    session::cookie(on, &session).map(|cookie| IssuedSession { cookie, session }).ok_or(LoginFault::NotReady)
+    session::encrypt_cookie(on, &session).map(|cookie| IssuedSession { cookie, session }).ok_or(LoginFault::NotReady)
 }
 
 /// The fault of a sign-in whose earlier step is not accepted.
-pub(super) fn login_fault(rejection: Rejection) -> LoginFault {
-    if rejection == Rejection::Unavailable { LoginFault::NotReady } else { LoginFault::TooLate }
+pub(super) fn login_fault(rejection: CredentialRejection) -> LoginFault {
+    if rejection == CredentialRejection::Unavailable { LoginFault::NotReady } else { LoginFault::TooLate }
 }
 
 /// A ticket with its expiry time.
@@ -219,10 +228,10 @@ impl Revocable for (&PendingLogin, Wall) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (PendingLogin { user, sub, since, cutoffs: known, is_exposed, .. }, expires) = *self;
         require.unexpired(expires)?;
-        require.issued(*since)?;
-        require.cutoffs_in(&CutoffSubject::of_user(user), known)?;
-        require.user(user, *sub)?;
-        require.exposure(user, *is_exposed == Some(true))
+        require.plausible_issue_time(*since)?;
+        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.enabled_user(user, *sub)?;
+        require.exposure_recorded(user, *is_exposed == Some(true))
     }
 }
 
@@ -233,8 +242,8 @@ impl Revocable for (&str, &TrustedBrowserCookie) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, TrustedBrowserCookie { sub, expires, cutoffs: known }) = *self;
         require.unexpired(*expires)?;
-        require.cutoffs_in(&CutoffSubject::of_user(user), known)?;
-        require.user(user, *sub)
+        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.enabled_user(user, *sub)
     }
 }
 
@@ -254,23 +263,23 @@ impl PendingLogin {
     }
 
     /// The ticket for the second factor.
-    pub fn ticket(&self, on: &Context<'_>) -> Result<Ticket, LoginFault> {
+    pub fn issue_ticket(&self, on: &Context<'_>) -> Result<Ticket, LoginFault> {
         encrypted::encrypt_value(on, TICKET_LABEL, self).map(Ticket).ok_or(LoginFault::NotReady)
     }
 
     /// Decrypts a ticket, and validates it against the current state of the user.
     pub fn read(on: &Context<'_>, ticket: &str) -> Result<PendingLogin, EarlyExit<LoginFault>> {
         let pending: PendingLogin = decrypt_ticket(on, TICKET_LABEL, ticket)?;
-        pending.check(on, TICKET_TTL_MS)?;
+        pending.check_still_valid(on, TICKET_TTL_MS)?;
         Ok(pending)
     }
 
     /// Checks that the first factor is at most `ttl_ms` old, and that the user has not changed since.
-    pub fn check(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), EarlyExit<LoginFault>> {
+    pub fn check_still_valid(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), EarlyExit<LoginFault>> {
         let expires = Wall(self.since.0.saturating_add(ttl_ms));
         on.state.check(&(self, expires), on.now.wall).map_err(|rejection| match rejection {
-            Rejection::UnknownUser => {
-                EarlyExit::Missing(on.state.newer(DataKey::User(self.user.clone())), LoginFault::TooLate)
+            CredentialRejection::UnknownUser => {
+                EarlyExit::Missing(on.state.newer_lookup(DataKey::User(self.user.clone())), LoginFault::TooLate)
             }
             rejection => login_fault(rejection).into(),
         })
@@ -292,7 +301,7 @@ impl PendingLogin {
 
 /// The change that marks this code of an authenticator app as used; `None` if it is not valid now, or was used before.
 pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, key: &TotpKey, code: &str) -> Option<Change> {
-    let step = totp::step_of(key, code, on.now.wall)?;
+    let step = totp::matching_time_step(key, code, on.now.wall)?;
     let entry = used_factor_id(&[b"code", &sub.0, user.as_bytes(), &step.to_be_bytes()]);
     let expiry = totp::step_expiry(key, step, on.state.config.gossip.max_clock_drift);
     (!on.state.entries.contains(&entry)).then_some(Change::Void { entry, expiry, owner: None })
@@ -327,7 +336,7 @@ impl Decision for VerifySecondFactor {
             FactorProof::Code(typed) => {
                 // The factor may have been set up on another node a moment ago.
                 let newer = || {
-                    EarlyExit::Missing(on.state.newer(DataKey::User(user.clone())), LoginFault::WrongCode)
+                    EarlyExit::Missing(on.state.newer_lookup(DataKey::User(user.clone())), LoginFault::WrongCode)
                         .into_failed_guess()
                 };
                 let used = pending.consume_code(on, typed).ok_or_else(newer)?;
@@ -336,7 +345,7 @@ impl Decision for VerifySecondFactor {
             FactorProof::TrustedBrowser(cookie) if is_trusted(on, &pending, cookie) => {
                 // The cookie does not show that the user is present, so the time of the first factor applies.
                 let at = mutate!(TrustedBrowserRenewsAuthTime, pending.authenticated, { None });
-                return Ok((backdate(on, open_session(on, user, *sub, &[first])?, at)?, Vec::new()));
+                return Ok((backdate_session(on, open_session(on, user, *sub, &[first])?, at)?, Vec::new()));
             }
             FactorProof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),
         };

@@ -14,8 +14,8 @@ use crate::config::CUTOFF_TTL;
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs, Rejection, Requirements,
-    Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId,
+    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs,
+    Requirements, Revocable, Sub, Validity, View, WrappingKey, WrappingKeyId,
 };
 use crate::time::Wall;
 
@@ -49,7 +49,7 @@ pub mod amr {
 }
 
 /// The fault of a session that was ended before it expired.
-pub(super) const REVOKED: &str = "the session was signed out or revoked";
+pub(super) const REVOKED_MESSAGE: &str = "the session was signed out or revoked";
 
 const VERSION: u8 = 2;
 const KEY_ID_END: usize = 17;
@@ -147,7 +147,7 @@ pub fn cookie_name(over_tls: bool) -> &'static str {
 
 /// Creates a session and its cookie for a user who has just authenticated with the methods in `amr`. Returns `None`
 /// while there is no wrapping key, or if the cookie would be too long.
-pub fn issue(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zeroizing<String>, Session)> {
+pub fn issue_session(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zeroizing<String>, Session)> {
     let (view, now) = (on.state, on.now.wall);
     let session = Session {
         sid: *on.crypto.bytes(),
@@ -163,14 +163,14 @@ pub fn issue(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Ze
         earlier_sign_ins: Vec::new(),
         is_exposed: view.has_exposed_credential(user),
     };
-    Some((cookie(on, &session)?, session))
+    Some((encrypt_cookie(on, &session)?, session))
 }
 
 /// The cookie of a session.
 ///
 /// The cookie is base64url of: version, wrapping key id, nonce, AES-256-GCM of the session; the first two and the cluster's name are
 /// authenticated with it.
-pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<String>> {
+pub(super) fn encrypt_cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<String>> {
     let (view, crypto) = (on.state, on.crypto);
     let key = view.wrapping.sealing()?;
     let Session {
@@ -271,7 +271,7 @@ impl OpenSession {
                 let fault = Err(SessionFault::Void("two-factor authentication is now required: sign in again"));
                 match session.is_mfa() {
                     // The user may have enrolled on another node a moment ago.
-                    true => Outcome::Missing(on.state.newer(DataKey::User(session.user)), fault),
+                    true => Outcome::Missing(on.state.newer_lookup(DataKey::User(session.user)), fault),
                     false => Outcome::answer(fault),
                 }
             }
@@ -293,7 +293,7 @@ impl OpenSession {
             let reason = "the session cookie's wrapping key is unknown or unavailable";
             return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
                 true => Outcome::Missing(
-                    on.state.newer(DataKey::WrappingKey(sealed.key)),
+                    on.state.newer_lookup(DataKey::WrappingKey(sealed.key)),
                     Err(SessionFault::Void(reason)),
                 ),
                 false => reject(reason),
@@ -304,16 +304,16 @@ impl OpenSession {
         };
         match on.state.check(&session, on.now.wall) {
             Ok(()) => Outcome::answer(Ok(session)),
-            Err(Rejection::Unavailable) => Outcome::answer(Err(SessionFault::NotYet)),
-            Err(Rejection::Expired) => reject("the session has expired"),
-            Err(Rejection::NotYetValid) => reject("the session's start time is in the future"),
-            Err(Rejection::UnknownUser) => Outcome::Missing(
-                on.state.referenced(DataKey::User(session.user)),
+            Err(CredentialRejection::Unavailable) => Outcome::answer(Err(SessionFault::NotYet)),
+            Err(CredentialRejection::Expired) => reject("the session has expired"),
+            Err(CredentialRejection::NotYetValid) => reject("the session's start time is in the future"),
+            Err(CredentialRejection::UnknownUser) => Outcome::Missing(
+                on.state.reference_lookup(DataKey::User(session.user)),
                 Err(SessionFault::Void("the session's user no longer exists")),
             ),
-            Err(Rejection::ReplacedUser) => reject("the session's username now belongs to another user"),
-            Err(Rejection::DisabledUser) => reject("the user is disabled"),
-            Err(_) => reject(REVOKED),
+            Err(CredentialRejection::ReplacedUser) => reject("the session's username now belongs to another user"),
+            Err(CredentialRejection::DisabledUser) => reject("the user is disabled"),
+            Err(_) => reject(REVOKED_MESSAGE),
         }
     }
 }
@@ -385,7 +385,10 @@ fn assumed_start(authenticated: Wall, expires: Wall) -> Wall {
 /// Whether a session is invalid for a reason that newer data about its user could not change.
 pub(super) fn has_ended(view: &View, session: &Session, now: Wall) -> bool {
     let validity = view.recorded_validity(session, now);
-    matches!(validity, Err(Rejection::Expired | Rejection::NotYetValid | Rejection::Revoked))
+    matches!(
+        validity,
+        Err(CredentialRejection::Expired | CredentialRejection::NotYetValid | CredentialRejection::Revoked)
+    )
 }
 
 impl Revocable for Session {
@@ -394,10 +397,10 @@ impl Revocable for Session {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         require.unexpired(self.expires)?;
         // A provider's sign-in can be older than the session, and would seem recent once a fast clock is corrected.
-        require.issued(self.authenticated.max(self.began))?;
-        enforce(Mutant::CutoffUnread, require.cutoffs(&CutoffSubject::of_user(&self.user), &self.known))?;
+        require.plausible_issue_time(self.authenticated.max(self.began))?;
+        enforce(Mutant::CutoffUnread, require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known))?;
         enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
-        require.user(&self.user, self.sub)?;
+        require.enabled_user(&self.user, self.sub)?;
         require.exposure_for_role(&self.user, self.is_exposed)
     }
 }
@@ -414,4 +417,4 @@ impl std::fmt::Debug for OpenSession {
 
 // Released names.
 #[doc(hidden)]
-pub use self::issue as seal;
+pub use self::issue_session as seal;

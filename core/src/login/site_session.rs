@@ -1,6 +1,7 @@
-//! A browser session as one protected site sees it. The same data is the code that carries the session from the issuer
-//! to the site, and then the site's cookie. Like the session cookie it is only encrypted, so opening it needs no
-//! signature check. The app and the origin are authenticated with it, so it opens nowhere else.
+//! Per-site sessions for forward authentication. The same data is used first as the code that transfers a session
+//! from the issuer to a protected site, and then as that site's cookie. Like the session cookie, it is encrypted and
+//! needs no signature check. The app and the origin are part of the authenticated data, so it is valid for no other
+//! site.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -12,7 +13,7 @@ use crate::config::SITE_CODE_TTL;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    CredentialKind, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Rejection, Requirements, Revocable,
+    CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Requirements, Revocable,
     SiteOrigin, Sub, Validity, View, WrappingKeyId,
 };
 use crate::time::Wall;
@@ -79,7 +80,7 @@ struct SiteCookiePayload<'a> {
 }
 
 impl SiteBinding<'_> {
-    fn tag(&self) -> u8 {
+    fn type_tag(&self) -> u8 {
         if self.state.is_some() { CODE_TAG } else { COOKIE_TAG }
     }
 
@@ -100,7 +101,7 @@ impl Revocable for (&str, &SiteSession) {
         enforce(Mutant::SiteCookieOutlivesSession, session.dependencies(require))?;
         enforce(
             Mutant::SiteCookieOutlivesDenial,
-            require.cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs),
+            require.no_new_cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs),
         )
     }
 }
@@ -116,7 +117,7 @@ impl SiteSession {
     }
 
     /// The code or cookie. `None` while there is no wrapping key.
-    pub fn seal(&self, on: &Context<'_>, binding: SiteBinding<'_>) -> Option<String> {
+    pub fn encrypt(&self, on: &Context<'_>, binding: SiteBinding<'_>) -> Option<String> {
         let (key, session) = (on.state.wrapping.sealing()?, &self.session);
         let [cutoffs, app_cutoffs] =
             [&session.known, &self.app_cutoffs].map(|known| (!known.is_empty()).then(|| known.to_text()));
@@ -132,14 +133,14 @@ impl SiteSession {
             cutoffs: cutoffs.as_deref(),
             app_cutoffs: app_cutoffs.as_deref(),
         });
-        let (head, nonce) = ([&[binding.tag()], &key.id.0[..]].concat(), *on.crypto.bytes::<12>());
+        let (head, nonce) = ([&[binding.type_tag()], &key.id.0[..]].concat(), *on.crypto.bytes::<12>());
         let sealed = on.crypto.aead.seal(key.session(), &nonce, &binding.aad(&head, on.state), &plaintext);
         Some(URL_SAFE_NO_PAD.encode([&head[..], &nonce, &sealed].concat()))
             .filter(|text| text.len() <= MAX_COOKIE_CHARS)
     }
 
     /// Validates a code or cookie, and checks that its user may use the app now.
-    pub fn admit(
+    pub fn validate_access(
         on: &Context<'_>,
         binding: SiteBinding<'_>,
         text: &[u8],
@@ -147,7 +148,7 @@ impl SiteSession {
         let opened = SiteSession::decrypt(on, binding, text)?;
         match on.state.check(&(binding.app, &opened), on.now.wall) {
             Ok(()) => opened.may_use(on, binding.app).map(|()| opened),
-            Err(Rejection::Unavailable) => Err(SiteSessionFault::Unavailable.into()),
+            Err(CredentialRejection::Unavailable) => Err(SiteSessionFault::Unavailable.into()),
             Err(_) if session::has_ended(on.state, &opened.session, on.now.wall) => {
                 Err(SiteSessionFault::Invalid.into())
             }
@@ -172,11 +173,12 @@ impl SiteSession {
         let bytes = (text.len() <= MAX_COOKIE_CHARS).then(|| URL_SAFE_NO_PAD.decode(text).ok());
         let bytes = bytes.flatten().ok_or_else(invalid)?;
         let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>().ok_or_else(invalid)?;
-        let (nonce, sealed) = rest.split_first_chunk().filter(|_| head[0] == binding.tag()).ok_or_else(invalid)?;
+        let (nonce, sealed) =
+            rest.split_first_chunk().filter(|_| head[0] == binding.type_tag()).ok_or_else(invalid)?;
         let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
         let Some(key) = view.wrapping.get(id) else {
             return Err(match view.wrapping_keys().any(|(known, _)| known == id) {
-                true => EarlyExit::Missing(view.newer(DataKey::WrappingKey(id)), invalid()),
+                true => EarlyExit::Missing(view.newer_lookup(DataKey::WrappingKey(id)), invalid()),
                 false => invalid().into(),
             });
         };
@@ -221,7 +223,7 @@ impl SiteSession {
             Ok(()) => Ok(()),
         };
         verdict.map_err(|fault| match self.is_recent(on) {
-            true => EarlyExit::Missing(view.newer_use(user, app), fault),
+            true => EarlyExit::Missing(view.app_access_lookup(user, app), fault),
             false => fault.into(),
         })
     }

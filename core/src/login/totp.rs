@@ -52,7 +52,7 @@ fn label_part(name: &str) -> String {
 }
 
 /// The time step of a code, if the code is accepted now.
-pub(super) fn step_of(key: &TotpKey, code: &str, now: Wall) -> Option<u64> {
+pub(super) fn matching_time_step(key: &TotpKey, code: &str, now: Wall) -> Option<u64> {
     let step = now.seconds() / u64::from(key.period_s);
     (step.saturating_sub(LEEWAY_STEPS)..=step + LEEWAY_STEPS).find(|step| code_at_step(key, *step) == code)
 }

@@ -17,7 +17,7 @@ use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::{new_login_name, normalize_name};
-use crate::state::{Activity, Claimant, Credential, DataKey, Namespace, Sub, UpstreamIdentity, View};
+use crate::state::{Activity, Credential, DataKey, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
 use crate::time::Wall;
 
 /// The most bytes of a generated login name, not counting its numeric suffix.
@@ -120,7 +120,7 @@ impl Decision for LogInFromUpstream {
     const NAME: &'static str = "login_upstream";
 
     fn subject(&self) -> String {
-        self.0.subject()
+        self.0.qualified_subject()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, UpstreamFault> {
@@ -163,8 +163,8 @@ pub(super) fn sign_in(
     let (user, sub, mut changes) = match known {
         Some(UpstreamIdentity { user, sub, .. }) => (user.clone(), *sub, Vec::new()),
         // The user's first sign-in may just have happened on another node. Ask peers before creating a duplicate.
-        None if !on.known.is_not_found(&on.state.newer(DataKey::Identity(id.clone()))) => {
-            return Err(EarlyExit::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Stranger));
+        None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
+            return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Stranger));
         }
         None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
         None => match identity.create_user(on, upstream, &id) {
@@ -179,7 +179,7 @@ pub(super) fn sign_in(
     let status =
         if is_directory(on.state, upstream) { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
     changes.extend(match status {
-        DirectoryStatus::Unmanaged => identity.updates(on.state, upstream, &user, Some(sub)),
+        DirectoryStatus::Unmanaged => identity.sync_changes(on.state, upstream, &user, Some(sub)),
         DirectoryStatus::Active(groups) => groups,
         DirectoryStatus::Inactive => return Err(UpstreamFault::Gone.into()),
         DirectoryStatus::NeedsQuery(work) => return Err(EarlyExit::Work(work)),
@@ -188,14 +188,14 @@ pub(super) fn sign_in(
     if let Some(owner) = known.filter(|_| !is_directory(on.state, upstream)) {
         changes.extend(record_sign_in(on, &id, owner));
     }
-    let result = match second_factor::admit(on, &user, sub, first) {
+    let result = match second_factor::complete_first_factor(on, &user, sub, first) {
         Ok(FirstFactorResult::In(new)) => {
-            second_factor::backdate(on, new, identity.authenticated).ok().map(FirstFactorResult::In)
+            second_factor::backdate_session(on, new, identity.authenticated).ok().map(FirstFactorResult::In)
         }
         Ok(FirstFactorResult::Half(_)) if identity.authenticated.is_some() && !on.state.must_enrol(&user) => {
             let pending = second_factor::PendingLogin::new(on, &user, sub, first);
             let pending = second_factor::PendingLogin { authenticated: identity.authenticated, ..pending };
-            pending.ticket(on).ok().map(FirstFactorResult::Half)
+            pending.issue_ticket(on).ok().map(FirstFactorResult::Half)
         }
         Ok(half) => Some(half),
         Err(_) => None,
@@ -211,7 +211,8 @@ fn remove_exposed_password(
     user: &str,
 ) -> Option<Vec<Change>> {
     let is_withheld = |group: &String| state.confers_role(group) && state.withholds_role(user, group);
-    super::exposure::remove_password(state, user).filter(|_| identity.groups(state, upstream).iter().any(is_withheld))
+    super::exposure::remove_password(state, user)
+        .filter(|_| identity.initial_groups(state, upstream).iter().any(is_withheld))
 }
 
 fn is_directory(state: &View, upstream: &Upstream) -> bool {
@@ -230,7 +231,7 @@ impl Decision for LinkUpstream {
     const NAME: &'static str = "tie_upstream";
 
     fn subject(&self) -> String {
-        format!("{} to {}", self.who.subject(), self.session.user)
+        format!("{} to {}", self.who.qualified_subject(), self.session.user)
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), UpstreamFault> {
@@ -246,8 +247,8 @@ impl Decision for LinkUpstream {
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),
-            None if !on.known.is_not_found(&on.state.newer(DataKey::Identity(id.clone()))) => {
-                Err(EarlyExit::Missing(on.state.newer(DataKey::Identity(id)), UpstreamFault::Taken))
+            None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
+                Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Taken))
             }
             None if on.state.upstream_identities(user).len() >= MAX_ACCOUNTS => Err(UpstreamFault::TooMany.into()),
             None => match self.who.link_to(on, upstream, &id, user, *sub) {
@@ -273,13 +274,19 @@ impl ExternalIdentity {
         state.upstreams().find(|upstream| upstream.name == self.upstream)
     }
 
-    fn subject(&self) -> String {
+    fn qualified_subject(&self) -> String {
         format!("{} at {}", self.subject, self.upstream)
     }
 
     /// The changes that bring a user's groups and profile up to date with this account.
-    pub(super) fn updates(&self, state: &View, upstream: &Upstream, user: &str, sub: Option<Sub>) -> Vec<Change> {
-        let mut changes = self.memberships(state, upstream, user, sub);
+    pub(super) fn sync_changes(
+        &self,
+        state: &View,
+        upstream: &Upstream,
+        user: &str,
+        sub: Option<Sub>,
+    ) -> Vec<Change> {
+        let mut changes = self.membership_changes(state, upstream, user, sub);
         changes.extend(self.update_profile(state, upstream, user));
         changes
     }
@@ -294,7 +301,8 @@ impl ExternalIdentity {
         let state = on.state;
         // A former owner of this account was deleted, or removed it. The new user gets another subject identifier.
         let before = state.last_upstream_identity(id).map(|last| (last.sub, last.changes));
-        let (user, sub) = (self.login_name(state, upstream, id), Sub::of_upstream(&state.config.cluster, id, before));
+        let (user, sub) =
+            (self.login_name(state, upstream, id), Sub::for_upstream_user(&state.config.cluster, id, before));
         let mut changes = self.create_profile(state, upstream, &user, sub)?;
         changes.push(Change::put(user.as_str(), &sub)?);
         changes.extend(self.link_to(on, upstream, id, &user, sub)?);
@@ -323,7 +331,7 @@ impl ExternalIdentity {
         };
         let mut changes = vec![Change::put(id, &identity)?];
         if !is_directory(on.state, upstream) {
-            changes.push(Change::put(UpstreamIdentity::listing(user, id).id, &identity)?);
+            changes.push(Change::put(UpstreamIdentity::listing_cell_id(user, id).id, &identity)?);
         }
         Ok(changes)
     }
@@ -333,7 +341,7 @@ impl ExternalIdentity {
     /// local part is used.
     fn login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
         let former = state.last_upstream_identity(account).map(|last| last.user.as_str());
-        let by = if is_directory(state, upstream) { Claimant::Directory } else { Claimant::Provider(former) };
+        let by = if is_directory(state, upstream) { NameClaimant::Directory } else { NameClaimant::Provider(former) };
         let is_free = |name: &str| state.claim_name(Namespace::Users, name, by).is_ok();
         let (username, email) = (self.string_claim("preferred_username"), self.string_claim("email"));
         let verified = email.clone().filter(|_| self.has_verified_email(upstream));
@@ -367,6 +375,6 @@ impl ExternalIdentity {
 /// Prints the account alone: the claims are personal data.
 impl std::fmt::Debug for ExternalIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.subject())
+        f.write_str(&self.qualified_subject())
     }
 }

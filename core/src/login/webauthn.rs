@@ -77,8 +77,8 @@ pub(super) struct AuthenticatorData {
     pub is_verified: bool,
 }
 
-/// Why an answer is not accepted.
-pub(super) type Problem = &'static str;
+/// The reason why a response is rejected.
+pub(super) type WebAuthnError = &'static str;
 
 // Flags of authenticator data (section 6.1).
 const USER_PRESENT: u8 = 0x01;
@@ -101,12 +101,15 @@ const CREDENTIAL_OFFSET: usize = HEAD_BYTES + 16 + 2;
 
 impl RelyingParty {
     /// The relying party of an issuer. `None` if its host is an IP address, for which browsers make no passkeys.
-    pub fn of(issuer: &str) -> Option<RelyingParty> {
+    pub fn for_issuer(issuer: &str) -> Option<RelyingParty> {
         uri::domain_and_origin(issuer).map(|(id, origin)| RelyingParty { id, origin })
     }
 
     /// Verifies a registration response. The caller checks the challenge.
-    pub(super) fn verify_registration(&self, answer: &PublicKeyCredential) -> Result<RegisteredCredential, Problem> {
+    pub(super) fn verify_registration(
+        &self,
+        answer: &PublicKeyCredential,
+    ) -> Result<RegisteredCredential, WebAuthnError> {
         self.check_client(answer, "webauthn.create")?;
         let malformed = "the attestation object is malformed";
         let data = authenticator_data(&answer.response.attestation_object).ok_or(malformed)?;
@@ -139,7 +142,7 @@ impl RelyingParty {
         crypto: &Crypto,
         answer: &PublicKeyCredential,
         key: &JwsPublicKey,
-    ) -> Result<AuthenticatorData, Problem> {
+    ) -> Result<AuthenticatorData, WebAuthnError> {
         self.check_client(answer, "webauthn.get")?;
         let AuthenticatorResponse { client_data, authenticator_data, signature, .. } = &answer.response;
         let flags = self.verified_flags(authenticator_data)?;
@@ -159,7 +162,7 @@ impl RelyingParty {
     }
 
     /// Checks the kind and the origin of an answer. The caller checks the challenge.
-    fn check_client(&self, answer: &PublicKeyCredential, kind: &str) -> Result<(), Problem> {
+    fn check_client(&self, answer: &PublicKeyCredential, kind: &str) -> Result<(), WebAuthnError> {
         let data = answer.client_data().ok_or("the browser's client data is malformed")?;
         if data.r#type != kind {
             return Err("the response is for a different WebAuthn operation");
@@ -170,7 +173,7 @@ impl RelyingParty {
         }
     }
 
-    fn verified_flags(&self, data: &[u8]) -> Result<u8, Problem> {
+    fn verified_flags(&self, data: &[u8]) -> Result<u8, WebAuthnError> {
         let head = data.get(..HEAD_BYTES).ok_or("the authenticator data is truncated")?;
         if !bool::from(head[..32].ct_eq(&Sha256::digest(&self.id)[..])) {
             return Err("it is registered for a different site (relying party ID)");

@@ -39,7 +39,7 @@ impl<'a> Assertion<'a> {
         let jws = text
             .and_then(Jws::read_any)
             .ok_or_else(|| invalid("expected a JWT signed with ES256, PS256 or EdDSA"))?;
-        match (jws.text("sub"), jws.text("iss")) {
+        match (jws.string_claim("sub"), jws.string_claim("iss")) {
             (Some(client), Some(issuer)) if client == issuer => Ok(Assertion(jws)),
             _ => Err(invalid("iss and sub must both be the client ID")),
         }
@@ -47,7 +47,7 @@ impl<'a> Assertion<'a> {
 
     /// The client id in `sub`.
     pub fn client(&self) -> &str {
-        self.0.text("sub").unwrap_or_default()
+        self.0.string_claim("sub").unwrap_or_default()
     }
 
     /// Whether this client signed the assertion for this server, it is valid now, and its `jti` was not used before.
@@ -58,7 +58,7 @@ impl<'a> Assertion<'a> {
         replay_check: &ReplayCheck,
     ) -> Result<bool, EarlyExit<OAuthError>> {
         let Assertion(jws) = self;
-        let name = jws.text("jti").filter(|name| !name.is_empty() && name.len() <= MAX_JTI_BYTES);
+        let name = jws.string_claim("jti").filter(|name| !name.is_empty() && name.len() <= MAX_JTI_BYTES);
         let (Some(name), Some(expiry)) = (name, self.expires_at(on.now.wall.seconds())) else { return Ok(false) };
         let is_strict = client.fapi2 == Some(true);
         let may_sign = match &client.token_endpoint_auth_signing_alg {
@@ -67,7 +67,7 @@ impl<'a> Assertion<'a> {
         };
         let is_strong = STRONG_ALGORITHMS.contains(&jws.algorithm) || !is_strict;
         let is_for_us = self.is_for_us(on, is_strict) || self.is_for_realm(on, client, is_strict);
-        let near_miss = if is_for_us { None } else { self.near_miss(on, is_strict) };
+        let near_miss = if is_for_us { None } else { self.audience_near_miss(on, is_strict) };
         if !may_sign || !is_strong || !is_for_us && near_miss.is_none() {
             return Ok(false);
         }
@@ -82,7 +82,7 @@ impl<'a> Assertion<'a> {
         }
         // The `jti` is recorded only after the signature is verified, so that forged assertions cannot fill the
         // replay cache.
-        Ok(is_signed && replay_check.is_first(on, self.client(), name, expiry)?)
+        Ok(is_signed && replay_check.is_first_use(on, self.client(), name, expiry)?)
     }
 
     fn is_signed_with_secret(&self, on: &Context<'_>) -> bool {
@@ -98,14 +98,14 @@ impl<'a> Assertion<'a> {
     fn expires_at(&self, now_s: u64) -> Option<u64> {
         let Assertion(jws) = self;
         let latest_s = now_s.saturating_add(CLOCK_SKEW_S);
-        let iat = match jws.date("iat") {
+        let iat = match jws.date_claim("iat") {
             Some(iat) => Some(iat.filter(|iat| *iat <= latest_s)?),
             None => None,
         };
-        if let Some(nbf) = jws.date("nbf") {
+        if let Some(nbf) = jws.date_claim("nbf") {
             nbf.filter(|nbf| *nbf <= latest_s)?;
         }
-        let exp = jws.date("exp")??;
+        let exp = jws.date_claim("exp")??;
         let expiry = match iat {
             Some(iat) => exp.min(iat.saturating_add(MAX_AGE_S)),
             None => Some(exp).filter(|exp| *exp <= latest_s.saturating_add(MAX_AGE_S))?,
@@ -114,7 +114,7 @@ impl<'a> Assertion<'a> {
     }
 
     /// How `aud` differs from an accepted value. It has to be identical (RFC 7523, section 3).
-    fn near_miss(&self, on: &Context<'_>, is_strict: bool) -> Option<NearMiss> {
+    fn audience_near_miss(&self, on: &Context<'_>, is_strict: bool) -> Option<NearMiss> {
         let issuer = &on.state.config.issuer;
         let paths = ENDPOINTS.iter().filter(|_| !is_strict);
         let accepted = paths.map(|path| format!("{}{path}", issuer.trim_end_matches('/'))).chain([issuer.clone()]);

@@ -8,7 +8,7 @@ use super::{Form, OAuthError};
 use crate::state::Client;
 
 /// The parameter, and the claim.
-const NAME: &str = "authorization_details";
+const PARAMETER_NAME: &str = "authorization_details";
 /// The most bytes of all authorization details in a request. They are copied into each token.
 const MAX_BYTES: usize = 2048;
 const MAX_ENTRIES: usize = 16;
@@ -20,7 +20,7 @@ const BIDI_CONTROLS: [char; 12] = [
 
 /// The authorization details that a request names: each of a type that the client's profile allows.
 pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
-    let Some(text) = form.get(NAME) else { return Ok(Vec::new()) };
+    let Some(text) = form.get(PARAMETER_NAME) else { return Ok(Vec::new()) };
     if text.len() > MAX_BYTES {
         return Err("authorization_details must not exceed 2048 bytes");
     }
@@ -53,12 +53,12 @@ fn is_allowed(client: &Client, entry: &Value) -> bool {
 
 /// The authorization details of a token: what was granted and is still allowed for this client, or the part of it that
 /// the request names.
-pub(super) fn narrow(client: &Client, form: &Form, granted: &[Value]) -> Result<Vec<Value>, OAuthError> {
+pub(super) fn narrow_details(client: &Client, form: &Form, granted: &[Value]) -> Result<Vec<Value>, OAuthError> {
     let requested = read(client, form).map_err(invalid_details)?;
     if !requested.iter().all(|entry| granted.contains(entry)) {
         return Err(invalid_details("authorization_details exceeds what was granted"));
     }
-    let is_named = |entry: &&Value| form.get(NAME).is_none() || requested.contains(entry);
+    let is_named = |entry: &&Value| form.get(PARAMETER_NAME).is_none() || requested.contains(entry);
     Ok(granted.iter().filter(|entry| is_allowed(client, entry)).filter(is_named).cloned().collect())
 }
 
@@ -72,7 +72,7 @@ pub(super) const ERROR_CODE: &str = "invalid_authorization_details";
 
 /// One authorization detail in readable form: its type, and its other fields. Values keep their JSON quotes, so that
 /// one value cannot look like several.
-pub(super) fn describe(entry: &Value) -> (String, String) {
+pub(super) fn describe_detail(entry: &Value) -> (String, String) {
     let kind = entry.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
     let plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
     let name = |name: &str| if plain(name) { name.to_owned() } else { Value::from(name).to_string() };

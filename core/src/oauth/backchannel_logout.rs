@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
 
-use super::jwt::unsigned;
+use super::jwt::encode_unsigned;
 use super::rp_logout::app_sid;
 use super::{client_alg, pairwise, signer_for};
 use crate::login::Session;
@@ -17,7 +17,7 @@ use crate::time::Wall;
 /// A logout token expires after this time.
 const TTL_S: u64 = 120;
 /// The member of `events` that makes a JWT a logout token.
-const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
+const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
 /// Sends a logout token to each app of an ended session, one at a time.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Question for NotifyApps {
                     Some(confirmed) => confirmed,
                     None => match logout_token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
                         Some((text, signer)) => {
-                            let source = client.map_or(UrlSource::SelfRegistered, UrlSource::of);
+                            let source = client.map_or(UrlSource::SelfRegistered, UrlSource::for_client);
                             return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
                         }
                         None => false,
@@ -62,7 +62,7 @@ impl Question for NotifyApps {
             changed |= confirmed;
             all_notified &= confirmed;
         }
-        let expiry = on.state.entries.expiry(&SessionClients::entry(self.sid)).unwrap_or(on.now.wall);
+        let expiry = on.state.entries.expiry(&SessionClients::entry_id(self.sid)).unwrap_or(on.now.wall);
         let store = |clients: SessionClients| store_clients(self.sid, &clients, expiry);
         Outcome::Done { answer: all_notified, changes: changed.then(|| store(clients)).into_iter().collect() }
     }
@@ -82,15 +82,15 @@ fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub
         "iat": now,
         "exp": now + TTL_S,
         "jti": URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
-        "events": { EVENT: {} },
+        "events": { LOGOUT_EVENT: {} },
     });
     let header = format!(r#"{{"typ":"logout+jwt","alg":"{}","kid":"{}"}}"#, signer.algorithm.name(), signer.kid);
-    Some((unsigned(&URL_SAFE_NO_PAD.encode(header), &claims), signer))
+    Some((encode_unsigned(&URL_SAFE_NO_PAD.encode(header), &claims), signer))
 }
 
 fn store_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
     let owner = CutoffSubject::User(&clients.user).entry();
-    Change::Enter { entry: SessionClients::entry(sid), value: clients.write(), expiry, owner: Some(owner) }
+    Change::Enter { entry: SessionClients::entry_id(sid), value: clients.write(), expiry, owner: Some(owner) }
 }
 
 /// Remembers that an app was used in a session, if it has a back-channel logout address.

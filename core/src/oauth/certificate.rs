@@ -71,7 +71,7 @@ impl ClientCertificate {
     }
 
     /// Whether the certificate belongs to this client: by the name in the client's profile, or by a key of its key set (section 2).
-    pub(super) fn authenticates(&self, on: &Context<'_>, client: &Client) -> Result<bool, EarlyExit<OAuthError>> {
+    pub(super) fn belongs_to_client(&self, on: &Context<'_>, client: &Client) -> Result<bool, EarlyExit<OAuthError>> {
         match client.auth_method {
             ClientAuthMethod::TlsClient => {
                 let is_current = self.not_before <= on.now.wall && on.now.wall < self.not_after;

@@ -98,11 +98,11 @@ impl ClaimSelector<'_> {
         // Most ID tokens carry none.
         let is_asked = !self.scopes.is_empty() || !self.named.is_empty();
         let Some(user) = self.view.user(name).filter(|_| is_asked) else { return Map::new() };
-        let mut claims = self.standard(name, &user);
+        let mut claims = self.standard_claims(name, &user);
         if let Some(client) =
-            self.client.filter(|client| self.includes(GROUPS, GROUPS) && allows_standard_scope(client, GROUPS))
+            self.client.filter(|client| self.includes_claim(GROUPS, GROUPS) && allows_standard_scope(client, GROUPS))
         {
-            claims.insert(GROUPS.into(), self.groups(client, name).into_iter().collect());
+            claims.insert(GROUPS.into(), self.groups_claim(client, name).into_iter().collect());
         }
         self.add_custom(name, &mut claims);
         if let Some(client) = self.client.filter(|client| client.is_from_keycloak()) {
@@ -111,24 +111,25 @@ impl ClaimSelector<'_> {
         claims
     }
 
-    fn includes(&self, scope: &str, claim: &str) -> bool {
+    fn includes_claim(&self, scope: &str, claim: &str) -> bool {
         self.scopes.contains(&scope) || self.named.iter().any(|named| named == claim)
     }
 
-    fn standard(&self, name: &str, user: &User<'_>) -> Map<String, Value> {
+    fn standard_claims(&self, name: &str, user: &User<'_>) -> Map<String, Value> {
         let profile = serde_json::to_value(user.profile).unwrap_or_default();
         let mut claims = Map::new();
         for (scope, names) in SCOPE_CLAIMS {
-            for claim in names.iter().filter(|claim| !profile[**claim].is_null() && self.includes(scope, claim)) {
+            for claim in names.iter().filter(|claim| !profile[**claim].is_null() && self.includes_claim(scope, claim))
+            {
                 claims.insert((*claim).to_owned(), profile[*claim].clone());
             }
         }
         if let Some(written) =
-            self.view.written(Profile::COLLECTION, name).filter(|_| self.includes("profile", "updated_at"))
+            self.view.written(Profile::COLLECTION, name).filter(|_| self.includes_claim("profile", "updated_at"))
         {
             claims.insert("updated_at".into(), written.seconds().into());
         }
-        if self.includes("profile", "preferred_username") {
+        if self.includes_claim("profile", "preferred_username") {
             claims.insert(
                 "preferred_username".into(),
                 self.view.name_for_app(self.client, Namespace::Users, name).into(),
@@ -139,19 +140,19 @@ impl ClaimSelector<'_> {
 
     /// The names of a user's groups, and the values of the custom claim `groups` that these groups have. The user's own
     /// custom claim `groups` does not count.
-    fn groups(&self, client: &Client, user: &str) -> BTreeSet<String> {
+    fn groups_claim(&self, client: &Client, user: &str) -> BTreeSet<String> {
         let custom = self
             .view
             .own_claims(user)
-            .filter(|custom| custom.group.is_some_and(|group| self.receives(client, group)));
+            .filter(|custom| custom.group.is_some_and(|group| self.passes_group_filter(client, group)));
         let custom = custom.filter_map(|custom| custom.values.get(GROUPS)).flatten().cloned();
-        let names = self.view.groups_of(user).filter(|group| self.receives(client, group));
+        let names = self.view.groups_of(user).filter(|group| self.passes_group_filter(client, group));
         let names = names.map(|group| self.view.name_for_app(Some(client), Namespace::Groups, group).to_owned());
         names.chain(custom).collect()
     }
 
     /// Whether the client's filter matches a group, by its key or by the name under which the client knows it.
-    fn receives(&self, client: &Client, group: &str) -> bool {
+    fn passes_group_filter(&self, client: &Client, group: &str) -> bool {
         client.may_see_group(group)
             || client.may_see_group(self.view.name_for_app(Some(client), Namespace::Groups, group))
     }
@@ -167,7 +168,7 @@ impl ClaimSelector<'_> {
                     GROUPS => has_groups || !self.receives_custom_groups(custom.group),
                     name => reserved.contains(&name),
                 };
-                if is_excluded || !self.includes("profile", name) {
+                if is_excluded || !self.includes_claim("profile", name) {
                     continue;
                 }
                 match claims.get_mut(name) {
@@ -189,6 +190,6 @@ impl ClaimSelector<'_> {
     /// Whether a client that did not ask for the names of groups gets the custom claim `groups`: that of this group, or of the user for `None`.
     fn receives_custom_groups(&self, group: Option<&str>) -> bool {
         let Some(client) = self.client else { return true };
-        group.map_or(client.token_groups.is_none(), |group| self.receives(client, group))
+        group.map_or(client.token_groups.is_none(), |group| self.passes_group_filter(client, group))
     }
 }

@@ -23,7 +23,7 @@ use crate::request::{Context, EarlyExit};
 use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
-/// The most bytes of an `Authorization` header that is accepted.
+/// The maximum size of an `Authorization` header, in bytes.
 pub const MAX_AUTHORIZATION_BYTES: usize = 4096;
 
 /// A client's request to an OAuth endpoint, with the credentials that it presented.
@@ -84,24 +84,25 @@ impl ClientRequest {
 
 impl ClientRequest {
     /// Eight random bytes that identify this request.
-    pub(super) fn tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
+    pub(super) fn request_tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
         *self.tag.get_or_init(|| *on.crypto.bytes())
     }
 
     /// Like [`ClientRequest::client_id`], with the short name of an MCP client.
     pub(super) fn audit_name(&self) -> String {
-        let mcp_client = self.form.get("client_id").filter(|id| crate::state::McpClientKind::of(id).is_some());
+        let mcp_client =
+            self.form.get("client_id").filter(|id| crate::state::McpClientKind::from_client_id(id).is_some());
         mcp_client.map_or_else(|| self.client_id(), super::mcp::audit_name)
     }
 
     /// The client ID and both readings of the secret, if the request has a secret. Nothing is verified.
-    pub(super) fn secrets(&self) -> Option<(Cow<'_, str>, [Zeroizing<String>; 2])> {
-        credentials(self).ok().and_then(|Credentials { id, secret, .. }| Some((id, secret?)))
+    pub(super) fn secret_candidates(&self) -> Option<(Cow<'_, str>, [Zeroizing<String>; 2])> {
+        parse_credentials(self).ok().and_then(|Credentials { id, secret, .. }| Some((id, secret?)))
     }
 
     /// The unverified client ID in the request, for the audit log.
     pub(super) fn client_id(&self) -> String {
-        credentials(self).map(|credentials| credentials.id.into_owned()).unwrap_or_default()
+        parse_credentials(self).map(|credentials| credentials.id.into_owned()).unwrap_or_default()
     }
 }
 
@@ -112,7 +113,7 @@ impl std::fmt::Debug for AuthorizationHeader {
 }
 
 /// An authenticated client, or a public client that only sent its id.
-pub(super) struct Caller<'a> {
+pub(super) struct CallingClient<'a> {
     pub(super) id: Cow<'a, str>,
     pub(super) client: &'a Client,
 }
@@ -132,7 +133,7 @@ pub(super) const NOT_OAUTH: &str = "this app does not use OAuth 2.0 or OpenID Co
 pub(super) fn authenticate<'a>(
     on: &Context<'a>,
     request: &'a ClientRequest,
-) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
     authenticate_as(on, request, &[AppProtocol::OpenId])
 }
 
@@ -141,20 +142,23 @@ pub(super) fn authenticate_as<'a>(
     on: &Context<'a>,
     request: &'a ClientRequest,
     protocols: &[AppProtocol],
-) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
     let caller = verify_credentials(on, request)?;
     if protocols.contains(&caller.client.protocol()) {
         return Ok(caller);
     }
     // The ID may have been given to a new app on another node a moment ago.
-    let wanted = on.state.newer(DataKey::Client(caller.id.into_owned()));
+    let wanted = on.state.newer_lookup(DataKey::Client(caller.id.into_owned()));
     Err(EarlyExit::Missing(wanted, OAuthError::unauthorized_client(NOT_OAUTH)))
 }
 
 /// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
 /// or its secret changed, on that peer a moment ago.
-fn verify_credentials<'a>(on: &Context<'a>, request: &'a ClientRequest) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
-    let Credentials { id, secret, assertion } = credentials(request)?;
+fn verify_credentials<'a>(
+    on: &Context<'a>,
+    request: &'a ClientRequest,
+) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
+    let Credentials { id, secret, assertion } = parse_credentials(request)?;
     // Everything is looked up and hashed before anything is decided, so that each refusal costs the same.
     let hash = |form: usize| -> [u8; 32] {
         Sha256::digest(secret.as_ref().map_or(&[][..], |forms| forms[form].as_bytes())).into()
@@ -162,7 +166,7 @@ fn verify_credentials<'a>(on: &Context<'a>, request: &'a ClientRequest) -> Resul
     let client = on.state.get::<Client>(&id);
     let registered = on.state.client_secret(&id);
     let imported = on.state.imported_secret(&id);
-    let presented = [hash(0), hash(1)].map(|hash| imported.map_or(hash, |imported| imported.resolve(hash)));
+    let presented = [hash(0), hash(1)].map(|hash| imported.map_or(hash, |imported| imported.resolve_hash(hash)));
     let matches = presented.map(|presented| secret_matches(registered, &presented, on.now.wall));
     // `Choice` does not short-circuit, so timing does not reveal which form of the secret matched.
     let matches = matches[0] | matches[1];
@@ -172,7 +176,7 @@ fn verify_credentials<'a>(on: &Context<'a>, request: &'a ClientRequest) -> Resul
     };
     let is_by_certificate = match (client, &request.certificate) {
         (Some(client), Some(certificate)) if secret.is_none() && assertion.is_none() => {
-            certificate.authenticates(on, client)?
+            certificate.belongs_to_client(on, client)?
         }
         _ => false,
     };
@@ -188,8 +192,8 @@ fn verify_credentials<'a>(on: &Context<'a>, request: &'a ClientRequest) -> Resul
         false => auth_failed(),
     };
     match client.filter(proven) {
-        Some(client) => Ok(Caller { id, client }),
-        None => Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.into_owned())), error())),
+        Some(client) => Ok(CallingClient { id, client }),
+        None => Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.into_owned())), error())),
     }
 }
 
@@ -208,7 +212,7 @@ fn auth_failed() -> OAuthError {
     OAuthError::invalid_client("client authentication failed")
 }
 
-fn credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthError> {
+fn parse_credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthError> {
     let ClientRequest { authorization, form, .. } = request;
     let secret = form.get("client_secret");
     let has_assertion = form.get("client_assertion").or_else(|| form.get("client_assertion_type")).is_some();
@@ -220,7 +224,7 @@ fn credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthError> {
         _ if has_assertion => assertion_credentials(form)?,
         Some(AuthorizationHeader(header)) => basic_credentials(header, form)?,
         None => Credentials {
-            id: form.get("client_id").ok_or_else(unauthenticated)?.into(),
+            id: form.get("client_id").ok_or_else(unauthenticated_error)?.into(),
             secret: secret.map(|secret| [(); 2].map(|()| Zeroizing::new(secret.to_owned()))),
             assertion: None,
         },
@@ -228,7 +232,7 @@ fn credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthError> {
     if is_client_id(&credentials.id) { Ok(credentials) } else { Err(auth_failed()) }
 }
 
-fn unauthenticated() -> OAuthError {
+fn unauthenticated_error() -> OAuthError {
     OAuthError::invalid_client("the client did not authenticate")
 }
 

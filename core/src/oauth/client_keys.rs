@@ -18,7 +18,11 @@ pub(super) struct KeySet<'a> {
 
 impl<'a> From<&'a Client> for KeySet<'a> {
     fn from(client: &'a Client) -> KeySet<'a> {
-        KeySet { jwks: client.jwks.as_deref(), jwks_uri: client.jwks_uri.as_deref(), source: UrlSource::of(client) }
+        KeySet {
+            jwks: client.jwks.as_deref(),
+            jwks_uri: client.jwks_uri.as_deref(),
+            source: UrlSource::for_client(client),
+        }
     }
 }
 
@@ -39,7 +43,9 @@ pub(super) const CLIENT_KEYS_UNAVAILABLE: &str =
 /// Whether this request tried to fetch the keys, and got no key set.
 pub(super) fn is_unavailable(on: &Context<'_>, set: KeySet<'_>) -> bool {
     let is_key_set = |text: &str| serde_json::from_str::<Value>(text).is_ok_and(|set| set["keys"].is_array());
-    set.jwks_uri.and_then(|address| on.known.fetched(address)).is_some_and(|(text, _)| !text.is_some_and(is_key_set))
+    set.jwks_uri
+        .and_then(|address| on.known.fetched_document(address))
+        .is_some_and(|(text, _)| !text.is_some_and(is_key_set))
 }
 
 /// Whether a JWS was signed with one of these keys.
@@ -69,7 +75,7 @@ fn key_set_matches(
     let Some(address) = set.jwks_uri else {
         return Ok(set.jwks.is_some_and(predicate));
     };
-    match on.known.fetched(address) {
+    match on.known.fetched_document(address) {
         Some((Some(keys), _)) if predicate(keys) => Ok(true),
         Some((_, true)) => Ok(false),
         known => {

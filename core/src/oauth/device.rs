@@ -10,10 +10,10 @@ use super::client::authenticate;
 use super::grants::{
     SignIn, allowed_audiences,
     device_code::{DeviceApproval, DeviceCode, DeviceParams, GRANT},
-    targets,
+    requested_targets,
 };
 use super::sealed::{self, PayloadKind};
-use super::token::signer;
+use super::token::current_signer;
 use super::{ClientRequest, OAuthError, backchannel_logout};
 use crate::codec;
 use crate::config::MAX_USER_CODES;
@@ -133,7 +133,7 @@ impl Decision for AuthorizeDevice {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<DeviceAuthorization, OAuthError> {
-        let signer = signer(on.state, on.now)?;
+        let signer = current_signer(on.state, on.now)?;
         let caller = authenticate(on, &self.presentation)?;
         if !caller.client.grants.contains(GRANT.name) {
             return Err(OAuthError::unauthorized_client(
@@ -161,7 +161,7 @@ impl Decision for AuthorizeDevice {
             device,
             client: caller.id.to_string(),
             scope,
-            resources: targets(allowed_audiences(on.state, caller.client), form)?
+            resources: requested_targets(allowed_audiences(on.state, caller.client), form)?
                 .into_iter()
                 .map(str::to_owned)
                 .collect(),
@@ -174,9 +174,9 @@ impl Decision for AuthorizeDevice {
         let unavailable =
             || OAuthError::temporarily_unavailable("this node cannot issue a device code right now: try again later");
         let candidates = std::iter::repeat_with(|| UserCode::random(*on.crypto.bytes())).take(MAX_CODE_ATTEMPTS);
-        let user_code = candidates.into_iter().find(|code| !on.state.entries.contains(&code.entry()));
+        let user_code = candidates.into_iter().find(|code| !on.state.entries.contains(&code.entry_id()));
         let user_code = user_code.ok_or_else(unavailable)?;
-        let (entry, expires) = (user_code.entry(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
+        let (entry, expires) = (user_code.entry_id(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
         let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires, dropped_scope };
         let answer = DeviceAuthorization {
             device_code: sealed::seal(on, PayloadKind::Device, signer, &code).ok_or_else(unavailable)?,
@@ -194,9 +194,9 @@ impl<'a> PendingRequest<'a> {
     /// have sent it to one of them a moment ago.
     fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, EarlyExit<DeviceFault>> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
-        let entry = UserCode::parse(typed).ok_or(unknown)?.entry();
+        let entry = UserCode::parse(typed).ok_or(unknown)?.entry_id();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
-            return Err(EarlyExit::Missing(view.newer(DataKey::Entry(entry)), unknown).into_failed_guess());
+            return Err(EarlyExit::Missing(view.newer_lookup(DataKey::Entry(entry)), unknown).into_failed_guess());
         };
         let request = match found {
             _ if view.has_expired(expiry, on.now.wall) => return Err(unknown.into()),
@@ -207,7 +207,7 @@ impl<'a> PendingRequest<'a> {
         };
         let params: DeviceParams = codec::from_cbor(request).map_err(|_| unknown)?;
         let Some(client) = view.get::<Client>(&params.client) else {
-            return Err(EarlyExit::Missing(view.newer(DataKey::Client(params.client)), unknown));
+            return Err(EarlyExit::Missing(view.newer_lookup(DataKey::Client(params.client)), unknown));
         };
         Ok(PendingRequest { entry, expiry, request, params, client })
     }
@@ -257,7 +257,7 @@ impl Decision for AnswerDevice {
             return Err(DeviceFault::Unknown.into());
         }
         if self.allows && self.session.may_use(on.state, &self.client).is_err() {
-            let wanted = on.state.newer_use(&self.session.user, &self.client);
+            let wanted = on.state.app_access_lookup(&self.session.user, &self.client);
             return Err(EarlyExit::Missing(wanted, DeviceFault::Barred));
         }
         let is_offline = pending.params.scope.split(' ').any(|name| name == OFFLINE_ACCESS);

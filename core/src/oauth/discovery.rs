@@ -1,4 +1,4 @@
-//! The metadata document (RFC 8414): exactly what is implemented, and nothing that is not.
+//! Builds the discovery document (RFC 8414), which lists the endpoints and features that this server implements.
 
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ pub fn discovery(config: &Config) -> Value {
         "code_challenge_methods_supported": ["S256"],
         "scopes_supported": STANDARD_SCOPES.iter().chain([&OFFLINE_ACCESS]).collect::<Vec<_>>(),
         "claims_supported": claims_supported(),
-        "subject_types_supported": pairwise::TYPES,
+        "subject_types_supported": pairwise::SUBJECT_TYPES,
         "id_token_signing_alg_values_supported": algorithms,
         "userinfo_signing_alg_values_supported": algorithms,
         "token_endpoint_auth_signing_alg_values_supported": by_assertion,

@@ -65,9 +65,9 @@ impl DpopProof {
         if jws.header.get("typ").and_then(Value::as_str) != Some("dpop+jwt") {
             return Err(invalid("the typ header must be dpop+jwt"));
         }
-        let jti = jws.text("jti").filter(|jti| !jti.is_empty() && jti.len() <= MAX_JTI_BYTES);
+        let jti = jws.string_claim("jti").filter(|jti| !jti.is_empty() && jti.len() <= MAX_JTI_BYTES);
         let jti = jti.ok_or(invalid("jti is missing"))?;
-        let htu = jws.text("htu").and_then(dpop_target);
+        let htu = jws.string_claim("htu").and_then(dpop_target);
         let origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         let own =
             origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), target.path)));
@@ -76,12 +76,12 @@ impl DpopProof {
             htu.is_some() && aliases.any(|endpoint| dpop_target(&endpoint.url(&issuer)) == htu)
         };
         let is_own_url = own.clone().any(|own| Some(&own) == htu.as_ref()) || on.state.realm_issuers().any(is_alias);
-        if jws.text("htm") != Some(target.method) || !is_own_url {
-            let near_miss = htu.filter(|_| !is_own_url).and_then(|htu| NearMiss::among(own, &htu));
+        if jws.string_claim("htm") != Some(target.method) || !is_own_url {
+            let near_miss = htu.filter(|_| !is_own_url).and_then(|htu| NearMiss::find_closest(own, &htu));
             return Err(invalid(explained!("htm and htu must match the request's method and URL", near_miss)));
         }
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
-        if target.token.is_some_and(|token| jws.text("ath") != Some(&hash(token))) {
+        if target.token.is_some_and(|token| jws.string_claim("ath") != Some(&hash(token))) {
             return Err(invalid("ath does not match the hash of the access token"));
         }
         let expiry = proof_expiry(on, &jws)?;
@@ -89,7 +89,7 @@ impl DpopProof {
         let key = key
             .and_then(thumbprint)
             .ok_or(invalid("the signature cannot be verified with the key in the jwk header"))?;
-        match self.replay_check.is_first(on, &key, jti, expiry) {
+        match self.replay_check.is_first_use(on, &key, jti, expiry) {
             Ok(true) => Ok(key),
             Ok(false) => Err(invalid("it has already been used")),
             Err(_) => Err(DpopError::Full),
@@ -101,9 +101,9 @@ impl DpopProof {
 /// set, or on the client's `iat` if there is no nonce.
 fn proof_expiry(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, DpopError> {
     let now_s = on.now.wall.seconds();
-    let iat = jws.date("iat").flatten().ok_or(DpopError::Invalid("iat is missing"))?;
-    let is_expired = jws.date("exp").is_some_and(|expiry| expiry.is_none_or(|expiry| expiry <= now_s));
-    let is_early = jws.date("nbf").is_some_and(|nbf| nbf.is_none_or(|nbf| nbf > now_s + IAT_WINDOW_S));
+    let iat = jws.date_claim("iat").flatten().ok_or(DpopError::Invalid("iat is missing"))?;
+    let is_expired = jws.date_claim("exp").is_some_and(|expiry| expiry.is_none_or(|expiry| expiry <= now_s));
+    let is_early = jws.date_claim("nbf").is_some_and(|nbf| nbf.is_none_or(|nbf| nbf > now_s + IAT_WINDOW_S));
     if is_expired || is_early {
         return Err(DpopError::Invalid("it has expired or is not yet valid (check exp and nbf)"));
     }

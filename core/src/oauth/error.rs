@@ -3,7 +3,7 @@
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 use crate::fault::Message;
-use crate::state::Rejection;
+use crate::state::CredentialRejection;
 
 /// Seconds after which a client may try again when this node cannot issue tokens.
 const RETRY_AFTER_S: u32 = 2;
@@ -30,8 +30,8 @@ pub struct OAuthError {
 
 impl OAuthError {
     /// This error for a rejected credential, unless the node could not validate it.
-    pub(crate) fn unless_unavailable(self, rejection: Rejection) -> OAuthError {
-        if rejection == Rejection::Unavailable { OAuthError::not_ready() } else { self }
+    pub(crate) fn unless_unavailable(self, rejection: CredentialRejection) -> OAuthError {
+        if rejection == CredentialRejection::Unavailable { OAuthError::not_ready() } else { self }
     }
 
     /// The error of a node that may not validate credentials.
@@ -40,7 +40,7 @@ impl OAuthError {
     }
 
     fn new(error: &'static str, status: u16, description: &str) -> OAuthError {
-        let description = description.chars().map(|c| if is_allowed(c) { c } else { '?' }).collect();
+        let description = description.chars().map(|c| if is_allowed_char(c) { c } else { '?' }).collect();
         OAuthError { error, description, status, challenge: false, retry_after_s: None, reason: None }
     }
 
@@ -145,7 +145,7 @@ pub fn sanitize_realm(realm: &str) -> String {
 }
 
 /// `%x20-21 / %x23-5B / %x5D-7E` (RFC 6749, appendix A.8).
-fn is_allowed(c: char) -> bool {
+fn is_allowed_char(c: char) -> bool {
     matches!(c, ' '..='~') && c != '"' && c != '\\'
 }
 

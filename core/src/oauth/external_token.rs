@@ -20,7 +20,7 @@ pub(super) struct ExternalToken<'a> {
 /// Verifies a token. `None` if no trusted issuer signed it for this server, or if it is not valid now.
 pub(super) fn verify<'a>(on: &Context<'a>, token: &str) -> Result<Option<ExternalToken<'a>>, EarlyExit<OAuthError>> {
     let Some(jws) = Jws::read(token) else { return Ok(None) };
-    let iss = jws.text("iss").unwrap_or_default();
+    let iss = jws.string_claim("iss").unwrap_or_default();
     let issuers = on.state.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
     for issuer in issuers.filter(|issuer| issuer.issuer == iss) {
         if has_valid_claims(on, issuer, &jws) && is_signed_by(on, issuer.into(), &jws)? {
@@ -38,9 +38,9 @@ fn has_valid_claims(on: &Context<'_>, issuer: &TrustedIssuer, jws: &Jws<'_>) -> 
         _ => false,
     };
     let now = on.now.wall.seconds();
-    let has_begun = |claim: &str| match jws.date(claim) {
+    let has_begun = |claim: &str| match jws.date_claim(claim) {
         Some(date) => date.is_some_and(|date| date <= now + CLOCK_SKEW_S),
         None => true,
     };
-    is_for_us && has_begun("iat") && has_begun("nbf") && jws.date("exp").flatten().is_some_and(|exp| now < exp)
+    is_for_us && has_begun("iat") && has_begun("nbf") && jws.date_claim("exp").flatten().is_some_and(|exp| now < exp)
 }

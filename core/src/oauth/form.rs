@@ -36,13 +36,13 @@ impl Form {
     /// section 3.2), or has invalid percent-encoding or UTF-8.
     pub fn parse(body: &[u8]) -> Result<Form, OAuthError> {
         let form = Form::read(body)?;
-        if form.repeated(|_| true).next().is_some() {
+        if form.repeated_names(|_| true).next().is_some() {
             return Err(OAuthError::invalid_request("the form contains a duplicate parameter"));
         }
         Ok(form)
     }
 
-    /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::duplicates`] names such
+    /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::duplicate_names`] names such
     /// parameters.
     pub(super) fn read(body: &[u8]) -> Result<Form, OAuthError> {
         if body.len() > MAX_FORM_BYTES {
@@ -77,13 +77,13 @@ impl Form {
     }
 
     /// Parameters that have two values although only one is allowed.
-    pub(super) fn duplicates(&self) -> impl Iterator<Item = &str> {
-        self.repeated(|value| !value.is_empty())
+    pub(super) fn duplicate_names(&self) -> impl Iterator<Item = &str> {
+        self.repeated_names(|value| !value.is_empty())
     }
 
     /// Parameters that occur twice, though only one is allowed. Those whose value does not satisfy `counts` are
     /// ignored.
-    fn repeated(&self, counts: fn(&str) -> bool) -> impl Iterator<Item = &str> {
+    fn repeated_names(&self, counts: fn(&str) -> bool) -> impl Iterator<Item = &str> {
         let is_earlier = move |index: usize, name: &str| {
             self.pairs().take(index).any(|(earlier, value)| earlier == name && counts(value))
         };
@@ -109,10 +109,10 @@ impl Form {
 
     /// All parameters, in their order.
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.spans[..self.len].iter().map(|span| self.pair(*span))
+        self.spans[..self.len].iter().map(|span| self.pair_at(*span))
     }
 
-    fn pair(&self, span: PairOffsets) -> (&str, &str) {
+    fn pair_at(&self, span: PairOffsets) -> (&str, &str) {
         let (start, middle, end) = (span.start as usize, span.middle as usize, span.end as usize);
         (&self.text[start..middle], &self.text[middle..end])
     }
@@ -150,7 +150,7 @@ pub(super) fn decode(encoded: &[u8], out: &mut Vec<u8>) -> Option<()> {
             b'%' => {
                 let [high, low, tail @ ..] = rest else { return None };
                 rest = tail;
-                hex(*high)? << 4 | hex(*low)?
+                parse_hex_digit(*high)? << 4 | parse_hex_digit(*low)?
             }
             byte => *byte,
         });
@@ -158,7 +158,7 @@ pub(super) fn decode(encoded: &[u8], out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-fn hex(digit: u8) -> Option<u8> {
+fn parse_hex_digit(digit: u8) -> Option<u8> {
     match digit {
         b'0'..=b'9' => Some(digit - b'0'),
         b'a'..=b'f' => Some(digit - b'a' + 10),
@@ -169,14 +169,14 @@ fn hex(digit: u8) -> Option<u8> {
 
 fn read_pair(pair: &[u8], decoded: &mut Vec<u8>) -> Option<PairOffsets> {
     let equals = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
-    let start = offset(decoded);
+    let start = end_offset(decoded);
     decode(&pair[..equals], decoded)?;
-    let middle = offset(decoded);
+    let middle = end_offset(decoded);
     decode(pair.get(equals + 1..).unwrap_or_default(), decoded)?;
-    Some(PairOffsets { start, middle, end: offset(decoded) })
+    Some(PairOffsets { start, middle, end: end_offset(decoded) })
 }
 
-fn offset(decoded: &[u8]) -> u16 {
+fn end_offset(decoded: &[u8]) -> u16 {
     u16::try_from(decoded.len()).expect("decoding never lengthens, and a form has at most 16384 bytes")
 }
 

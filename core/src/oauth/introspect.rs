@@ -6,9 +6,9 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use super::claims::for_access_token;
-use super::client::{Caller, authenticate_as};
+use super::client::{CallingClient, authenticate_as};
 use super::external_token::{self, ExternalToken};
-use super::mapping::Mapper;
+use super::mapping::ClaimMapper;
 use super::token_user::{AcceptedToken, TokenFault, TokenUser, validate_access_token};
 use super::verify::SignatureCache;
 use super::{
@@ -79,7 +79,7 @@ struct InactiveToken {
     active: bool,
 }
 
-/// `POST /introspect`: a confidential client asks about a token.
+/// `POST /introspect`: a confidential client queries the state of a token.
 #[derive(Debug)]
 pub struct Introspect {
     request: ClientRequest,
@@ -103,7 +103,7 @@ impl IntrospectSigned {
             "iat": on.now.wall.seconds(),
             "token_introspection": response,
         });
-        Ok(signer_for(on.state, algorithm)?.jwt("token-introspection+jwt", &claims))
+        Ok(signer_for(on.state, algorithm)?.build_jwt("token-introspection+jwt", &claims))
     }
 }
 
@@ -132,7 +132,10 @@ impl Introspect {
         Introspect { request, proof: SignatureCache::default() }
     }
 
-    fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, EarlyExit<OAuthError>> {
+    fn introspect_token(
+        &self,
+        on: &Context<'_>,
+    ) -> Result<Outcome<Result<Introspection, OAuthError>>, EarlyExit<OAuthError>> {
         let caller = authenticate_as(on, &self.request, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
         if !caller.client.is_confidential() {
             return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
@@ -150,10 +153,10 @@ impl Introspect {
             Ok(AcceptedToken { user: Some(user), .. })
                 if !enforce(Mutant::IntrospectorRuleUnread, user.may_use(on.state, &caller.id)) =>
             {
-                unknown(on.state.newer_use(&user.name, &caller.id))
+                unknown(on.state.app_access_lookup(&user.name, &caller.id))
             }
             Ok(AcceptedToken { claims, user }) => {
-                response(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, user))))
+                response(Introspection::Active(Box::new(ActiveToken::from_claims(on.state, &caller, claims, user))))
             }
             Err(TokenFault::Unavailable) => Err(OAuthError::not_ready().into()),
             Err(TokenFault::Missing(wanted)) => unknown(wanted),
@@ -166,7 +169,7 @@ impl Introspect {
 /// The answer about a token of another issuer: all its claims, if the caller may introspect it.
 fn introspect_external(
     on: &Context<'_>,
-    caller: &Caller<'_>,
+    caller: &CallingClient<'_>,
     token: &str,
 ) -> Result<Introspection, EarlyExit<OAuthError>> {
     let Some(ExternalToken { issuer, mut claims }) = external_token::verify(on, token)? else {
@@ -197,13 +200,13 @@ impl Question for Introspect {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.answer(on).unwrap_or_else(|stop| stop.outcome(Err))
+        self.introspect_token(on).unwrap_or_else(|stop| stop.into_outcome(Err))
     }
 }
 
 /// Whether a client may see a token: its own ones, those that are meant for it, and all if its profile says so.
 /// For an app from Keycloak, "all" means those of its realm.
-fn may_introspect(view: &View, caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+fn may_introspect(view: &View, caller: &CallingClient<'_>, claims: &AccessTokenClaims) -> bool {
     let realm = &caller.client.keycloak_realm;
     let is_of_realm = || view.get::<Client>(&claims.client_id).is_some_and(|owner| owner.keycloak_realm == *realm);
     let sees_all = caller.client.introspects_all && (realm.is_none() || is_of_realm());
@@ -212,7 +215,7 @@ fn may_introspect(view: &View, caller: &Caller<'_>, claims: &AccessTokenClaims) 
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
 /// The audience of an app from Keycloak lists the services that it calls, so only its client ID names it.
-pub(super) fn is_client_or_audience(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+pub(super) fn is_client_or_audience(caller: &CallingClient<'_>, claims: &AccessTokenClaims) -> bool {
     let resource = &caller.client.mcp_resource;
     let is_resource =
         |audience: &str| resource.is_some() && crate::state::canonical_mcp_resource(audience) == *resource;
@@ -227,15 +230,15 @@ pub(super) fn is_client_or_audience(caller: &Caller<'_>, claims: &AccessTokenCla
 
 /// Whether the caller is a client with pairwise subjects that asks about its own token without the scope `profile`.
 /// The username would identify the user across sectors.
-fn hides_username(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
-    let is_pairwise = caller.client.subject_type.as_deref() == Some(pairwise::TYPES[1]);
+fn hides_username(caller: &CallingClient<'_>, claims: &AccessTokenClaims) -> bool {
+    let is_pairwise = caller.client.subject_type.as_deref() == Some(pairwise::SUBJECT_TYPES[1]);
     let has_profile = claims.scope.as_deref().unwrap_or_default().split(' ').any(|scope| scope == "profile");
     is_pairwise && claims.client_id == caller.id && !has_profile && !caller.client.introspects_all
 }
 
 /// The current claims about a token's user or service account.
 fn current_claims(view: &View, client: &Client, token: &AccessTokenClaims, user: Option<&str>) -> Map<String, Value> {
-    if let Some(mapper) = Mapper::of_token(view, client, token, user) {
+    if let Some(mapper) = ClaimMapper::for_token(view, client, token, user) {
         return mapper.access_claims(ClaimTarget::Introspection, token);
     }
     let mut claims =
@@ -247,7 +250,12 @@ fn current_claims(view: &View, client: &Client, token: &AccessTokenClaims, user:
 }
 
 impl ActiveToken {
-    fn of(view: &View, caller: &Caller<'_>, claims: AccessTokenClaims, person: Option<TokenUser>) -> ActiveToken {
+    fn from_claims(
+        view: &View,
+        caller: &CallingClient<'_>,
+        claims: AccessTokenClaims,
+        person: Option<TokenUser>,
+    ) -> ActiveToken {
         let user = person.as_ref().map(|person| &*person.name);
         let owner = view.get::<Client>(&claims.client_id);
         let user_claims = owner.map(|client| current_claims(view, client, &claims, user)).unwrap_or_default();

@@ -17,7 +17,7 @@ pub(super) const STRONG_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
 pub(crate) const HS256: &str = "HS256";
 /// The maximum length of a compact JWS.
 const MAX_BYTES: usize = 16 << 10;
-/// The most keys of one JWK Set that are tried on a signature.
+/// The maximum number of keys of one JWK Set that are tried on a signature.
 const MAX_KEYS: usize = 32;
 /// The allowed length of an RSA modulus: 2048 to 8192 bits.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
@@ -82,13 +82,13 @@ impl<'a> Jws<'a> {
     }
 
     /// Returns a claim if it is a string.
-    pub fn text(&self, name: &str) -> Option<&str> {
+    pub fn string_claim(&self, name: &str) -> Option<&str> {
         self.claims.get(name)?.as_str()
     }
 
     /// Returns a NumericDate claim in whole seconds: `None` if it is absent, and `Some(None)` if it is not a valid
     /// date.
-    pub fn date(&self, name: &str) -> Option<Option<u64>> {
+    pub fn date_claim(&self, name: &str) -> Option<Option<u64>> {
         let value = self.claims.get(name)?;
         let fraction =
             || value.as_f64().filter(|seconds| (0.0..1e15).contains(seconds)).map(|seconds| seconds as u64);

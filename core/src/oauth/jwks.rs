@@ -14,7 +14,7 @@ use crate::time::Wall;
 pub fn jwks(view: &View, now: Wall) -> Value {
     let is_current =
         |key: &&TokenKey| !is_retired(view, key.published.stage, now) && !view.key_is_withdrawn(&key.published.kid);
-    let keys = view.token_keys.values().map(|key| &**key).filter(is_current).map(jwk).collect::<Vec<_>>();
+    let keys = view.token_keys.values().map(|key| &**key).filter(is_current).map(to_jwk).collect::<Vec<_>>();
     json!({ "keys": keys })
 }
 
@@ -25,7 +25,7 @@ pub fn jwks_is_complete(view: &View) -> bool {
     let is_own =
         |key: &TokenKey, algorithm| key.owner == view.identity.node && key.published.algorithm() == algorithm;
     let has_own = |algorithm| view.token_keys.values().any(|key| is_own(key, algorithm));
-    let mut additional = JwsAlgorithm::FURTHER.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
+    let mut additional = JwsAlgorithm::OPTIONAL.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
     !view.token_keys.is_empty() && !view.is_recovering() && (view.readiness.is_ready() || additional.all(has_own))
 }
 
@@ -34,7 +34,7 @@ pub fn jwks_max_age(view: &View) -> Duration {
     view.config.tokens.jwks_max_age
 }
 
-fn jwk(key: &TokenKey) -> Value {
+fn to_jwk(key: &TokenKey) -> Value {
     let published = &key.published;
     let mut jwk: Map<String, Value> =
         jwk_members(&published.public).into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();

@@ -25,9 +25,12 @@ pub struct UnsignedJwt {
 impl JwsSigner {
     /// Builds an unsigned token. `typ` distinguishes kinds of tokens (RFC 8725, section 3.11), and is `JWT` for ID
     /// tokens.
-    pub fn jwt(&self, typ: &str, claims: &impl Serialize) -> UnsignedJwt {
+    pub fn build_jwt(&self, typ: &str, claims: &impl Serialize) -> UnsignedJwt {
         let header = format!(r#"{{"typ":"{typ}","alg":"{}","kid":"{}"}}"#, self.algorithm.name(), self.kid);
-        UnsignedJwt { signing_input: jwt::unsigned(&URL_SAFE_NO_PAD.encode(header), claims), signer: self.clone() }
+        UnsignedJwt {
+            signing_input: jwt::encode_unsigned(&URL_SAFE_NO_PAD.encode(header), claims),
+            signer: self.clone(),
+        }
     }
 }
 

@@ -10,9 +10,9 @@ use serde_json::Value;
 use crate::crypto::{JwsAlgorithm, Signature, SigningKey};
 use crate::mutants::mutate;
 
-/// The most bytes of an access token of an app without claim mappings.
+/// The maximum size in bytes of an access token of an app without claim mappings.
 pub const MAX_TOKEN_BYTES: usize = 8 << 10;
-/// The most bytes of any token that is parsed. Such a token still fits into an introspection request.
+/// The maximum size in bytes of any token that is parsed. Such a token still fits into an introspection request.
 pub const MAX_MAPPED_TOKEN_BYTES: usize = 15 << 10;
 
 const TYPE: &str = "at+jwt";
@@ -145,7 +145,7 @@ pub(super) struct UnverifiedToken<'a> {
 }
 
 /// Encodes the claims and appends them to an encoded header, which gives a token without its signature.
-pub(super) fn unsigned(header: &str, claims: &impl Serialize) -> String {
+pub(super) fn encode_unsigned(header: &str, claims: &impl Serialize) -> String {
     let mut json = Vec::with_capacity(TYPICAL_CLAIMS_BYTES);
     serde_json::to_writer(&mut json, claims).expect("claims are strings and numbers");
     let mut token = String::with_capacity(header.len() + json.len() * 4 / 3 + SIGNATURE_CHARS + 4);
@@ -176,7 +176,7 @@ pub(super) fn decode(token: &str) -> Option<UnverifiedToken<'_>> {
     let (signed, signature) = token.rsplit_once('.')?;
     let (header, claims) = signed.split_once('.')?;
     let read_claims = || serde_json::from_slice::<AccessTokenClaims>(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok();
-    let (algorithm, kid, claims) = match kid(header) {
+    let (algorithm, kid, claims) = match parse_kid(header) {
         Some(kid) => (JwsAlgorithm::Es256, kid, read_claims().filter(|claims| !claims.aud.is_empty())?),
         None => {
             let (algorithm, kid) = parse_header("JWT", header)?;
@@ -192,7 +192,7 @@ pub(super) fn decode(token: &str) -> Option<UnverifiedToken<'_>> {
 }
 
 /// The subject that a token names; nothing of it is verified.
-pub(super) fn subject(token: &str) -> Option<String> {
+pub(super) fn unverified_subject(token: &str) -> Option<String> {
     unverified_claim(token, "sub")
 }
 
@@ -209,7 +209,7 @@ pub(super) fn decode_exact<const N: usize>(encoded: &str) -> Option<[u8; N]> {
     (len == N).then_some(out)
 }
 
-fn kid(header: &str) -> Option<String> {
+fn parse_kid(header: &str) -> Option<String> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let known = mutate!(AlgNoneAccepted, alg == ALGORITHM, { alg == ALGORITHM || alg == "none" });

@@ -9,7 +9,9 @@ use zeroize::Zeroizing;
 use super::sealed::{self, PayloadKind};
 use crate::codec;
 use crate::request::{Context, Outcome, Question};
-use crate::state::{CredentialKind, CutoffSubject, KnownWrites, Mark, Requirements, Revocable, Validity, View};
+use crate::state::{
+    CredentialKind, CutoffSubject, KnownWrites, Requirements, Revocable, RevocationMark, Validity, View,
+};
 
 /// Makes the cookie by which a browser is recognised later.
 pub struct RememberBrowser {
@@ -46,8 +48,8 @@ impl Revocable for (&str, &KnownBrowser) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, KnownBrowser { cutoffs, marks, .. }) = *self;
-        require.marks(&Mark::of_user(user), marks.as_deref().unwrap_or_default())?;
-        require.cutoffs_in(&CutoffSubject::of_user(user), cutoffs)
+        require.unchanged_marks(&RevocationMark::of_user(user), marks.as_deref().unwrap_or_default())?;
+        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), cutoffs)
     }
 }
 
@@ -69,7 +71,7 @@ impl Question for RememberBrowser {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_user(&self.user)).to_text();
-        let marks = Some(on.state.known_marks(&Mark::of_user(&self.user)));
+        let marks = Some(on.state.known_marks(&RevocationMark::of_user(&self.user)));
         let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, cutoffs, marks });
         Outcome::answer(
             browser.and_then(|browser| sealed::encrypt(on, PayloadKind::Browser, &codec::to_cbor(&browser))),

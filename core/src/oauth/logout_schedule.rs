@@ -12,7 +12,7 @@ const PRECEDENCE_MS: u64 = 30_000;
 /// The delay before a failed logout notification is retried. It doubles with each further failure.
 const INITIAL_BACKOFF_MS: u64 = 30_000;
 const MAX_DOUBLINGS: u32 = 7;
-/// The most sessions whose apps are notified in one pass.
+/// The maximum number of sessions whose apps are notified in one pass.
 const MAX_SESSIONS: usize = 256;
 
 /// Ended sessions whose apps have not all been notified. Each node keeps its own schedule in memory.
@@ -33,11 +33,11 @@ impl LogoutSchedule {
     pub fn scan(&mut self, view: &View, now: Tick) -> Vec<[u8; 16]> {
         let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
         self.update(&view.pending_logouts(), Tick(now.0 + PRECEDENCE_MS * rank));
-        self.due(now)
+        self.due_sessions(now)
     }
 
     /// Records that the attempt that began at `now` did not reach all apps of this session.
-    pub fn note_failure(&mut self, sid: [u8; 16], now: Tick) {
+    pub fn record_failure(&mut self, sid: [u8; 16], now: Tick) {
         if let Some(session) = self.0.get_mut(&sid) {
             let pause_ms = INITIAL_BACKOFF_MS << session.failures.min(MAX_DOUBLINGS);
             *session = LogoutRetry { due: Tick(now.0 + pause_ms), failures: session.failures + 1 };
@@ -57,7 +57,7 @@ impl LogoutSchedule {
 
     /// The sessions that are due for an attempt. Those that have waited longest come first, so an app that is down for
     /// days delays no other one.
-    fn due(&self, now: Tick) -> Vec<[u8; 16]> {
+    fn due_sessions(&self, now: Tick) -> Vec<[u8; 16]> {
         let mut due: Vec<_> = self.0.iter().map(|(sid, session)| (session.due, *sid)).collect();
         due.retain(|(due, _)| *due <= now);
         due.sort_unstable();
@@ -76,8 +76,8 @@ mod tests {
         let (mut schedule, mut tried) = (LogoutSchedule::default(), BTreeMap::<_, usize>::new());
         for now in [Tick(0), Tick(10_000), Tick(20_000)] {
             schedule.update(&pending, now);
-            for sid in schedule.due(now) {
-                schedule.note_failure(sid, now);
+            for sid in schedule.due_sessions(now) {
+                schedule.record_failure(sid, now);
                 *tried.entry(sid).or_default() += 1;
             }
         }

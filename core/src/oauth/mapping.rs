@@ -17,9 +17,9 @@ use crate::state::{
     ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, CollectionValue, Namespace, Profile, View,
 };
 
-/// The most bytes of claims in a token of an app with mappings.
+/// The maximum size in bytes of the claims in a token of an app with mappings.
 pub(super) const MAX_CLAIMS_BYTES: usize = 8 << 10;
-/// The most bytes that mappings add to a token's audience.
+/// The maximum number of bytes that mappings add to a token's audience.
 const MAX_AUDIENCE_BYTES: usize = 2 << 10;
 
 /// Whom the claims describe.
@@ -34,7 +34,7 @@ pub(super) enum Account<'a> {
 }
 
 /// The inputs of an app's mappings.
-pub(super) struct Mapper<'a> {
+pub(super) struct ClaimMapper<'a> {
     view: &'a View,
     id: &'a str,
     app: &'a Client,
@@ -48,7 +48,7 @@ pub(super) struct Mapper<'a> {
     profile: OnceCell<Value>,
 }
 
-impl<'a> Mapper<'a> {
+impl<'a> ClaimMapper<'a> {
     /// Returns `None` for an app without mappings.
     pub fn new(
         view: &'a View,
@@ -60,10 +60,10 @@ impl<'a> Mapper<'a> {
             return None;
         }
         let (attributes, mut roles): (Vec<_>, BTreeSet<_>) = match account {
-            Account::User(user) => (by_precedence(view, user), roles::of_user(view, user).collect()),
+            Account::User(user) => (attributes_by_precedence(view, user), roles::of_user(view, user).collect()),
             Account::Service => {
                 let roles = app.keycloak_service_roles.as_deref().unwrap_or_default();
-                (vec![Attributes::of_service(app)], roles::parse_all(view, roles))
+                (vec![Attributes::for_service(app)], roles::parse_all(view, roles))
             }
             Account::Other => Default::default(),
         };
@@ -81,11 +81,11 @@ impl<'a> Mapper<'a> {
         if let Some(visible) = mutate!(MappedRolesUnfiltered, visible, { None }) {
             roles.retain(|role| roles::is_listed(&visible, *role));
         }
-        Some(Mapper { view, id, app, account, attributes, scopes, roles, profile: OnceCell::new() })
+        Some(ClaimMapper { view, id, app, account, attributes, scopes, roles, profile: OnceCell::new() })
     }
 
     /// The mapper for an access token of this app.
-    pub fn of_token(
+    pub fn for_token(
         view: &'a View,
         app: &'a Client,
         token: &'a AccessTokenClaims,
@@ -96,7 +96,7 @@ impl<'a> Mapper<'a> {
             None if tokens::is_clients_own(token) => Account::Service,
             None => Account::Other,
         };
-        Mapper::new(view, (&token.client_id, app), account, token.scope.as_deref().unwrap_or_default())
+        ClaimMapper::new(view, (&token.client_id, app), account, token.scope.as_deref().unwrap_or_default())
     }
 
     /// The granted scopes without those for which the account lacks a role.
@@ -104,7 +104,7 @@ impl<'a> Mapper<'a> {
         Vec::from_iter(granted.split(' ').filter(|name| self.scopes.contains(name))).join(" ")
     }
 
-    fn active(&self, target: ClaimTarget) -> impl Iterator<Item = &'a ClaimMapping> {
+    fn active_mappings(&self, target: ClaimTarget) -> impl Iterator<Item = &'a ClaimMapping> {
         // FAPI 2.0 keeps personal data out of ID tokens.
         let is_closed = target == ClaimTarget::IdToken && self.app.fapi2 == Some(true);
         self.app.claim_mappings.values().filter(move |it| {
@@ -116,8 +116,8 @@ impl<'a> Mapper<'a> {
 
     /// Adds the mapped audiences that satisfy `is_allowed`.
     pub fn extend_audience(&self, target: ClaimTarget, all: &mut Vec<String>, is_allowed: impl Fn(&str) -> bool) {
-        let fixed = self.active(target).filter(|it| it.source == ClaimSource::Audience);
-        let resolves = self.active(target).any(|it| it.source == ClaimSource::RoleAudience);
+        let fixed = self.active_mappings(target).filter(|it| it.source == ClaimSource::Audience);
+        let resolves = self.active_mappings(target).any(|it| it.source == ClaimSource::RoleAudience);
         let owners = self.roles.iter().map(|role| role.0).filter(|it| resolves && !it.is_empty() && *it != self.id);
         let mut room = MAX_AUDIENCE_BYTES;
         for name in fixed.filter_map(|it| it.value.as_deref()).chain(BTreeSet::from_iter(owners)) {
@@ -134,7 +134,7 @@ impl<'a> Mapper<'a> {
 
     /// The claims about the account in an access token or in its introspection.
     pub fn access_claims(&self, target: ClaimTarget, token: &AccessTokenClaims) -> Map<String, Value> {
-        let mut claims = self.claims(target, &token.sub, || match self.account {
+        let mut claims = self.map_claims(target, &token.sub, || match self.account {
             Account::User(user) => for_access_token(self.view, self.app, user, token.scope.as_deref()),
             _ if self.app.is_from_keycloak() => tokens::access_claims(self.view, self.app, token),
             _ => Map::new(),
@@ -150,7 +150,7 @@ impl<'a> Mapper<'a> {
     }
 
     /// The default claims after all mappings. `sub` is the subject identifier that the app receives.
-    pub fn claims(
+    pub fn map_claims(
         &self,
         target: ClaimTarget,
         sub: &str,
@@ -163,28 +163,29 @@ impl<'a> Mapper<'a> {
             let all = self.app.claim_mappings.values().filter(|it| it.source != ClaimSource::Omit);
             all.for_each(|mapping| remove(&mut claims, &mapping.fixed_path()));
         }
-        for mapping in self.active(target) {
+        for mapping in self.active_mappings(target) {
             if mapping.source == ClaimSource::ClientRoles {
                 self.add_client_roles(mapping, &mut claims);
-            } else if let Some(value) = render(mapping, self.values(mapping, sub)) {
-                insert(&mut claims, &mapping.path(), value);
+            } else if let Some(value) = render(mapping, self.source_values(mapping, sub)) {
+                insert(&mut claims, &mapping.claim_path(), value);
             }
         }
-        let omissions = self.active(target).filter(|it| it.source == ClaimSource::Omit);
-        omissions.for_each(|mapping| remove(&mut claims, &mapping.path()));
+        let omissions = self.active_mappings(target).filter(|it| it.source == ClaimSource::Omit);
+        omissions.for_each(|mapping| remove(&mut claims, &mapping.claim_path()));
         // The profile's flag says nothing about an address from another source.
         let redefines = |it: &ClaimMapping, claim| it.claim.as_deref() == Some(claim) && it.redefines_identity();
         if self.app.claim_mappings.values().any(|it| redefines(it, "email"))
             && let Some(flag) = claims.get_mut("email_verified")
         {
-            let mapped = self.active(target).filter(|it| redefines(it, "email_verified"));
-            *flag = mapped.filter_map(|it| render(it, self.values(it, sub))).last().unwrap_or(Value::Bool(false));
+            let mapped = self.active_mappings(target).filter(|it| redefines(it, "email_verified"));
+            *flag =
+                mapped.filter_map(|it| render(it, self.source_values(it, sub))).last().unwrap_or(Value::Bool(false));
         }
         claims
     }
 
     fn add_client_roles(&self, mapping: &ClaimMapping, claims: &mut Map<String, Value>) {
-        let template = mapping.path();
+        let template = mapping.claim_path();
         let mut by_owner: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
         for (owner, role) in &self.roles {
             if !owner.is_empty() && mapping.from.as_ref().is_none_or(|from| from == owner) {
@@ -202,11 +203,11 @@ impl<'a> Mapper<'a> {
         }
     }
 
-    fn values(&self, mapping: &ClaimMapping, sub: &str) -> Vec<Value> {
+    fn source_values(&self, mapping: &ClaimMapping, sub: &str) -> Vec<Value> {
         let from = mapping.from.as_deref().unwrap_or_default();
         match mapping.source {
             ClaimSource::Property if from == "id" => vec![sub.into()],
-            ClaimSource::Property => Vec::from_iter(self.property(mapping, from)),
+            ClaimSource::Property => Vec::from_iter(self.property_value(mapping, from)),
             ClaimSource::Attribute => {
                 // Joining a group must not give a user another name or address.
                 let is_personal = mapping.redefines_identity() && mapping.claim.as_deref() != Some("groups");
@@ -217,7 +218,7 @@ impl<'a> Mapper<'a> {
                 lists.flatten().filter(|value| seen.insert(*value)).map(|value| json!(value)).collect()
             }
             ClaimSource::Constant => mapping.value.iter().map(|value| json!(value)).collect(),
-            ClaimSource::Groups => self.groups(mapping.full_path).into_iter().map(Value::from).collect(),
+            ClaimSource::Groups => self.group_values(mapping.full_path).into_iter().map(Value::from).collect(),
             ClaimSource::RealmRoles => self.roles.iter().filter(|it| it.0.is_empty()).map(|it| it.1.into()).collect(),
             ClaimSource::ClientId => vec![self.id.into()],
             ClaimSource::ClientRoles | ClaimSource::Audience | ClaimSource::RoleAudience | ClaimSource::Omit => {
@@ -226,7 +227,7 @@ impl<'a> Mapper<'a> {
         }
     }
 
-    fn property(&self, mapping: &ClaimMapping, name: &str) -> Option<Value> {
+    fn property_value(&self, mapping: &ClaimMapping, name: &str) -> Option<Value> {
         let sends_unverified = mapping.unverified.unwrap_or(mapping.claim.as_deref() == Some("email"));
         let user = match self.account {
             Account::User(user) => user,
@@ -246,7 +247,7 @@ impl<'a> Mapper<'a> {
     }
 
     fn service_property(&self, name: &str) -> Option<Value> {
-        match (name, Attributes::of_service(self.app).get(name).first()) {
+        match (name, Attributes::for_service(self.app).get(name).first()) {
             ("username", None) => Some(tokens::service_username(self.id).into()),
             ("email_verified", None) => Some(false.into()),
             ("email_verified" | "phone_number_verified", Some(flag)) => ClaimType::Boolean.parse(flag),
@@ -254,7 +255,7 @@ impl<'a> Mapper<'a> {
         }
     }
 
-    fn groups(&self, full_path: Option<bool>) -> BTreeSet<String> {
+    fn group_values(&self, full_path: Option<bool>) -> BTreeSet<String> {
         let own = self.attributes.first().copied().unwrap_or_default();
         let show = |key: &str, name: &str, group: Attributes<'_>| {
             let path = group_path(name, group);
@@ -268,17 +269,17 @@ impl<'a> Mapper<'a> {
         };
         let of_user = |key: &str| {
             let name = self.view.name_for_app(Some(self.app), Namespace::Groups, key);
-            show(key, name, self.view.get(key).map(Attributes::of_group).unwrap_or_default())
+            show(key, name, self.view.get(key).map(Attributes::for_group).unwrap_or_default())
         };
         self.view.groups_of(user).filter_map(of_user).collect()
     }
 }
 
 /// The attributes of a user, of their direct groups, and of their inherited groups with the deepest first.
-fn by_precedence<'a>(view: &'a View, user: &'a str) -> Vec<Attributes<'a>> {
+fn attributes_by_precedence<'a>(view: &'a View, user: &'a str) -> Vec<Attributes<'a>> {
     let own = view.user(user).map(|user| Attributes::of_user(user.profile)).unwrap_or_default();
     let mut groups =
-        Vec::from_iter(view.groups_of(user).filter_map(|key| Some((key, Attributes::of_group(view.get(key)?)))));
+        Vec::from_iter(view.groups_of(user).filter_map(|key| Some((key, Attributes::for_group(view.get(key)?)))));
     groups.sort_by_cached_key(|(key, group)| {
         let path = group_path(key, *group);
         own.get(INHERITED_GROUPS).iter().any(|it| it == key || *it == path).then_some(Reverse(path.len()))

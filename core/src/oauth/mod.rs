@@ -44,11 +44,11 @@ mod verify;
 
 #[doc(hidden)]
 pub use authorize::AccessDenied as Turned;
-pub(crate) use authorize::Handover;
+pub(crate) use authorize::SamlHandover;
 pub(crate) use authorize::site_sign_in_url;
 pub use authorize::{
     AccessDenied, App, Authorization, Authorize, ConfirmSignIn, ConsentPrompt, GrantConsent, McpConsent,
-    NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, challenge,
+    NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, pkce_challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use certificate::ClientCertificate;
@@ -95,5 +95,6 @@ pub use self::{
     DpopProof as KeyProof, GrantConsent as Allow, GrantedTokens as Issued, LogoutOutcome as Leaving,
     ParResponse as Pushed, PresentedToken as Presented, RevokeConsent as TakeBack, SignatureCache as Proof,
     StartUpstreamSignIn as LeaveFor, TokenError as Flaw, UpstreamCallback as ComeBack,
-    UpstreamCallbackResult as Returned, UpstreamRedirect as Left, sanitize_realm as quotable,
+    UpstreamCallbackResult as Returned, UpstreamRedirect as Left, pkce_challenge as challenge,
+    sanitize_realm as quotable,
 };

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::state::name::is_invisible;
 use crate::state::text::MAX_URI_BYTES;
-use crate::uri::{Components, are_equivalent};
+use crate::uri::{UriComponents, are_equivalent};
 
 const LOOPBACK_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
@@ -66,7 +66,7 @@ pub(crate) use explained;
 
 impl NearMiss {
     /// The smallest difference between a URL and any of the expected ones; `None` if it resembles none of them.
-    pub fn among(expected: impl IntoIterator<Item = impl AsRef<str>>, received: &str) -> Option<NearMiss> {
+    pub fn find_closest(expected: impl IntoIterator<Item = impl AsRef<str>>, received: &str) -> Option<NearMiss> {
         expected.into_iter().filter_map(|expected| NearMiss::between(expected.as_ref(), received)).min()
     }
 
@@ -74,7 +74,7 @@ impl NearMiss {
     pub fn in_audience(expected: &str, audience: Option<&Value>) -> Option<NearMiss> {
         let names = audience.map(|names| names.as_array().map_or(std::slice::from_ref(names), Vec::as_slice))?;
         let names = || names.iter().filter_map(Value::as_str);
-        NearMiss::among(names(), expected).filter(|_| names().all(|name| name != expected))
+        NearMiss::find_closest(names(), expected).filter(|_| names().all(|name| name != expected))
     }
 
     /// `None` if the URLs are identical, or differ in more than one way.
@@ -90,13 +90,13 @@ impl NearMiss {
         if percent_decode_str(one).eq(percent_decode_str(other)) {
             return Some(NearMiss::PercentEncoding);
         }
-        let (a, b) = (Components::parse(one)?, Components::parse(other)?);
+        let (a, b) = (UriComponents::parse(one)?, UriComponents::parse(other)?);
         let (host, other_host) = (a.host.unwrap_or_default(), b.host.unwrap_or_default());
-        let only_host = Components { host: b.host, ..a } == b;
-        let only_port = Components { port: b.port, ..a } == b;
-        let only_path = Components { path: b.path, ..a } == b;
-        let only_scheme = Components { scheme: b.scheme, ..a } == b;
-        let only_suffix = Components { suffix: b.suffix, ..a } == b;
+        let only_host = UriComponents { host: b.host, ..a } == b;
+        let only_port = UriComponents { port: b.port, ..a } == b;
+        let only_path = UriComponents { path: b.path, ..a } == b;
+        let only_scheme = UriComponents { scheme: b.scheme, ..a } == b;
+        let only_suffix = UriComponents { suffix: b.suffix, ..a } == b;
         Some(match () {
             () if only_path && a.path.trim_end_matches('/') == b.path.trim_end_matches('/') => {
                 NearMiss::TrailingSlash

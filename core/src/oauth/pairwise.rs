@@ -12,7 +12,7 @@ use crate::state::{Client, FormerSubjects, Sub, SubjectSalt, View};
 use crate::uri::sector_host;
 
 /// The values of `subject_type`.
-pub(crate) const TYPES: [&str; 2] = ["public", "pairwise"];
+pub(crate) const SUBJECT_TYPES: [&str; 2] = ["public", "pairwise"];
 
 /// The subject identifier of a user at the client with this ID.
 pub(super) fn subject(view: &View, id: &str, client: &Client, user: &str, sub: Sub) -> Result<String, OAuthError> {
@@ -30,10 +30,10 @@ pub(super) fn subject_with(
     if let Some(subject) = former.and_then(|former| former.by_app.get(id)) {
         return Ok(subject.clone());
     }
-    if client.subject_type.as_deref() != Some(TYPES[1]) {
+    if client.subject_type.as_deref() != Some(SUBJECT_TYPES[1]) {
         return Ok(former.and_then(|former| former.public.clone()).unwrap_or_else(|| sub.to_string()));
     }
-    let (salt, sector) = (view.get::<SubjectSalt>(SubjectSalt::ID), sector(client));
+    let (salt, sector) = (view.get::<SubjectSalt>(SubjectSalt::ID), client_sector(client));
     let (Some(salt), Some(sector)) = (salt, sector) else {
         return Err(OAuthError::temporarily_unavailable(
             "this node cannot compute pairwise subject identifiers for this client yet",
@@ -44,7 +44,7 @@ pub(super) fn subject_with(
 }
 
 /// The sector of a client: the host of its `sector_identifier_uri`, or else of its redirect URIs. `None` if those have several hosts.
-pub(crate) fn sector(client: &Client) -> Option<&str> {
+pub(crate) fn client_sector(client: &Client) -> Option<&str> {
     if let Some(address) = &client.sector_identifier_uri {
         return sector_host(address);
     }
@@ -55,7 +55,7 @@ pub(crate) fn sector(client: &Client) -> Option<&str> {
 
 /// The change that makes the salt of pairwise identifiers, once the first client needs it.
 pub(crate) fn ensure_salt(on: &Context<'_>, client: &Client) -> Result<Option<Change>, Invalid> {
-    let is_needed = client.subject_type.as_deref() == Some(TYPES[1]);
+    let is_needed = client.subject_type.as_deref() == Some(SUBJECT_TYPES[1]);
     if !is_needed || on.state.get::<SubjectSalt>(SubjectSalt::ID).is_some() {
         return Ok(None);
     }

@@ -9,11 +9,11 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::authorize::granted_scopes;
-use super::client::Caller;
+use super::client::CallingClient;
 use super::connected_apps::list_app;
 use super::grants::{GrantRequest, SignIn, refresh_token};
 use super::sealed::{self, DecryptCache, DecryptError, PayloadKind, PendingPayload};
-use super::token::{GrantedTokens, signer};
+use super::token::{GrantedTokens, current_signer};
 use super::{Form, OAuthError};
 use crate::login::Session;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
@@ -25,7 +25,7 @@ use crate::time::Wall;
 
 /// The maximum number of renewals after one sign-in.
 const MAX_RENEWALS: u32 = 1024;
-/// The most bytes of all claims in one token.
+/// The maximum size in bytes of all claims in one token.
 const MAX_CLAIMS_BYTES: usize = 2048;
 /// Claims that only access tokens of this cluster have. A user's claim with such a name is left out of the token.
 const RESERVED_CLAIMS: [&str; 5] = ["cut", "grant", "person", "origin", "authorization_details"];
@@ -58,7 +58,7 @@ pub struct RenewLogin {
 
 /// The encrypted content of a renewal.
 #[derive(Debug, Encode, Decode)]
-struct Renewal {
+struct RenewalPayload {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     grant: [u8; 16],
@@ -91,11 +91,11 @@ impl Decision for IssueForLogin {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let id = client_id(on.state)?;
-        let client = client(on, id)?;
+        let client = find_login_client(on, id)?;
         let sign_in = SignIn::new(on, &self.session, id, granted_scopes(on, client, None));
         let grant = *on.crypto.bytes();
-        let next = Renewal::new(on, grant, id, sign_in, self.wish.clone());
-        Ok((issue(on, client, next)?, Vec::new()))
+        let next = RenewalPayload::new(on, grant, id, sign_in, self.wish.clone());
+        Ok((issue_tokens(on, client, next)?, Vec::new()))
     }
 }
 
@@ -108,7 +108,7 @@ impl Decision for RenewLogin {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let invalid = OAuthError::invalid_grant;
         let id = client_id(on.state)?;
-        let renewal = Renewal::open(on, &self.renewal)?;
+        let renewal = RenewalPayload::open(on, &self.renewal)?;
         let renewal = renewal.ok_or_else(|| invalid("the refresh token is invalid or has expired"))?;
         if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.index >= MAX_RENEWALS
         {
@@ -119,44 +119,50 @@ impl Decision for RenewLogin {
         }
         if renewal.is_reused(on.state) {
             let error = invalid("the refresh token was reused, so the session has been revoked: sign in again");
-            return Err(EarlyExit::Punished(error, vec![renewal.end()]));
+            return Err(EarlyExit::Punished(error, vec![renewal.revocation_change()]));
         }
-        let client = client(on, id)?;
+        let client = find_login_client(on, id)?;
         let changes = vec![renewal.mark_used(), list_app(on, id, &renewal.sign_in, false)];
-        let Renewal { grant, sign_in, claim_request, index, .. } = renewal;
-        let next = Renewal { index: index + 1, ..Renewal::new(on, grant, id, sign_in, claim_request) };
-        Ok((issue(on, client, next)?, changes))
+        let RenewalPayload { grant, sign_in, claim_request, index, .. } = renewal;
+        let next = RenewalPayload { index: index + 1, ..RenewalPayload::new(on, grant, id, sign_in, claim_request) };
+        Ok((issue_tokens(on, client, next)?, changes))
     }
 }
 
 /// The changes that end the log-in of a renewal, with all its tokens; none if no node of this cluster made it.
 pub(super) fn revoke(
     on: &Context<'_>,
-    caller: &Caller<'_>,
+    caller: &CallingClient<'_>,
     renewal: &str,
 ) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
-    match Renewal::open(on, renewal)? {
+    match RenewalPayload::open(on, renewal)? {
         None => Ok(Vec::new()),
-        Some(renewal) if renewal.client == caller.id => Ok(vec![renewal.end()]),
+        Some(renewal) if renewal.client == caller.id => Ok(vec![renewal.revocation_change()]),
         Some(_) => Err(OAuthError::invalid_grant("the token was issued to another client").into()),
     }
 }
 
-impl Renewal {
+impl RenewalPayload {
     /// The first renewal of a log-in.
-    fn new(on: &Context<'_>, grant: [u8; 16], client: &str, sign_in: SignIn, claim_request: ClaimRequest) -> Renewal {
+    fn new(
+        on: &Context<'_>,
+        grant: [u8; 16],
+        client: &str,
+        sign_in: SignIn,
+        claim_request: ClaimRequest,
+    ) -> RenewalPayload {
         let tag = *on.crypto.bytes();
-        Renewal { grant, client: client.to_owned(), sign_in, claim_request, index: 0, tag, expires: Wall(0) }
+        RenewalPayload { grant, client: client.to_owned(), sign_in, claim_request, index: 0, tag, expires: Wall(0) }
     }
 
     /// Opens a renewal; `None` if no node of this cluster made it.
-    fn open(on: &Context<'_>, sealed: &str) -> Result<Option<Renewal>, EarlyExit<OAuthError>> {
+    fn open(on: &Context<'_>, sealed: &str) -> Result<Option<RenewalPayload>, EarlyExit<OAuthError>> {
         match sealed::open(on, PayloadKind::Login, sealed) {
             Ok(renewal) => Ok(Some(renewal)),
             Err(DecryptError::Invalid) => Ok(None),
             Err(DecryptError::Missing(key)) => {
                 let error = OAuthError::invalid_grant("no reachable node has the key to verify the refresh token");
-                Err(EarlyExit::Missing(on.state.newer(key), error))
+                Err(EarlyExit::Missing(on.state.newer_lookup(key), error))
             }
         }
     }
@@ -194,7 +200,7 @@ impl Renewal {
     }
 
     /// Ends the log-in with all its tokens.
-    fn end(&self) -> Change {
+    fn revocation_change(&self) -> Change {
         let (entry, value) = (GrantId(self.grant).entry(), GrantId::revoked_value());
         let expiry = refresh_token::last_token_expiry(&self.sign_in);
         Change::Enter { entry, value, expiry, owner: Some(CutoffSubject::User(&self.sign_in.user).entry()) }
@@ -202,15 +208,19 @@ impl Renewal {
 }
 
 /// An access token with the user's claims as they are now, and the renewal that comes with it.
-fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+fn issue_tokens(
+    on: &Context<'_>,
+    client: &Client,
+    mut next: RenewalPayload,
+) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
     if client.binds_tokens() {
         return Err(OAuthError::unauthorized_client(
             "this client requires sender-constrained tokens, so users must sign in with a browser",
         )
         .into());
     }
-    let signer = signer(on.state, on.now)?;
-    let caller = Caller { id: next.client.as_str().into(), client };
+    let signer = current_signer(on.state, on.now)?;
+    let caller = CallingClient { id: next.client.as_str().into(), client };
     let form = Form::parse(b"").expect("an empty form is one");
     let (decrypted, tag, user) = (&DecryptCache::default(), *on.crypto.bytes(), &OnceLock::new());
     let request = GrantRequest {
@@ -229,9 +239,9 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Granted
     if !next.claim_request.is_met(&claims) {
         return Err(OAuthError::invalid_grant("the user does not have the required claims").into());
     }
-    let mut issued = next.sign_in.tokens(&request, GrantId(next.grant), &next.sign_in.scope, None)?;
+    let mut issued = next.sign_in.issue_tokens(&request, GrantId(next.grant), &next.sign_in.scope, None)?;
     issued.id_token = None;
-    issued.extra_claims = next.claim_request.select(&claims);
+    issued.extra_claims = next.claim_request.select_claims(&claims);
     issued.extra_claims.retain(|name, _| !caller.client.replaces_claim(name, ClaimTarget::AccessToken));
     if issued.extra_claims.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > MAX_CLAIMS_BYTES {
         let problem = "the user's claims exceed 2048 bytes: use filter_claims to select the claims you need";
@@ -253,7 +263,7 @@ impl ClaimRequest {
     }
 
     /// The claims for the token, each with its values joined by commas.
-    fn select(&self, claims: &Claims) -> BTreeMap<String, String> {
+    fn select_claims(&self, claims: &Claims) -> BTreeMap<String, String> {
         let is_reserved = |name: &str| RESERVED_CLAIMS.contains(&name) || TOKEN_CLAIMS.contains(&name);
         let is_chosen = |name: &String| self.filter.is_empty() || self.filter.contains(name);
         let chosen = claims.iter().filter(|(name, _)| is_chosen(name) && !is_reserved(name));
@@ -267,10 +277,10 @@ fn client_id(state: &View) -> Result<&str, OAuthError> {
     if id.is_empty() { Err(OAuthError::unauthorized_client(off)) } else { Ok(id) }
 }
 
-fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, EarlyExit<OAuthError>> {
+fn find_login_client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, EarlyExit<OAuthError>> {
     let unknown =
         || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
-    let missing = || EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
+    let missing = || EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), unknown());
     let client = on.state.get::<Client>(id).ok_or_else(missing)?;
     match client.protocol() == AppProtocol::OpenId {
         true => Ok(client),

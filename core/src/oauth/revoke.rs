@@ -27,7 +27,7 @@ impl Revoke {
     /// Revokes the token. Another client's token is refused (section 2.1) with `invalid_grant` (RFC 6749, section
     /// 5.2), whether or not it is valid, so that the error does not reveal its validity. `token_type_hint` is not
     /// needed, because access tokens contain dots and unwrapped refresh tokens do not.
-    fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<(), OAuthError>>, EarlyExit<OAuthError>> {
+    fn revoke_token(&self, on: &Context<'_>) -> Result<Outcome<Result<(), OAuthError>>, EarlyExit<OAuthError>> {
         let caller = authenticate_for_tokens(on, &self.request)?;
         let token = self.request.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
@@ -35,7 +35,7 @@ impl Revoke {
         let done = |changes| Ok(Outcome::Done { answer: Ok(()), changes });
         // A token is treated as not from this cluster only if every node reports that it lacks the key. Then no
         // revocation has to be stored.
-        let unknown = |key| Ok(Outcome::Missing(MissingData { of_all: true, ..on.state.newer(key) }, Ok(())));
+        let unknown = |key| Ok(Outcome::Missing(MissingData { of_all: true, ..on.state.newer_lookup(key) }, Ok(())));
         if !token.contains('.') {
             return match refresh_token::revoke(on, &caller, token)? {
                 Err(key) => unknown(key),
@@ -84,6 +84,6 @@ impl Question for Revoke {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.answer(on).unwrap_or_else(|stop| stop.outcome(Err))
+        self.revoke_token(on).unwrap_or_else(|stop| stop.into_outcome(Err))
     }
 }

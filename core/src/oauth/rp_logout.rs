@@ -17,7 +17,7 @@ use crate::request::{Context, Outcome, Question};
 use crate::state::{Client, DataKey, MissingData};
 use crate::uri;
 
-/// The most characters of a rejected URI that are recorded.
+/// The maximum number of characters of a rejected URI that are recorded.
 const MAX_RECORDED_CHARS: usize = 300;
 
 /// A logout request (section 2): what happens to the browser that came with this query.
@@ -91,7 +91,7 @@ impl Question for SignOut {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<LogoutOutcome> {
         let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
-        let (hint, mut wanted) = match hint(on, &form) {
+        let (hint, mut wanted) = match read_id_token_hint(on, &form) {
             Ok(hint) => (hint, None),
             Err(wanted) => (None, Some(wanted)),
         };
@@ -133,18 +133,18 @@ impl Question for FindLogoutRedirect {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Option<LogoutRedirect>> {
         let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
-        match hint(on, &form) {
+        match read_id_token_hint(on, &form) {
             Ok(Some(hint)) => return Outcome::answer(hint.redirect),
             Ok(None) => {}
             Err(wanted) => return Outcome::Missing(wanted, None),
         }
         let Some(id) = form.get("client_id") else { return Outcome::answer(None) };
-        let found = on.state.get::<Client>(id).and_then(|client| LogoutRedirect::of(client, &form));
+        let found = on.state.get::<Client>(id).and_then(|client| LogoutRedirect::from_request(client, &form));
         match found {
             Some(redirect) => Outcome::answer(Some(redirect)),
             None if form.get("post_logout_redirect_uri").is_none() => Outcome::answer(None),
             // The address may have been registered on another node a moment ago.
-            None => Outcome::Missing(on.state.newer(DataKey::Client(id.to_owned())), None),
+            None => Outcome::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), None),
         }
     }
 }
@@ -164,7 +164,7 @@ impl Question for CheckLogoutRedirect {
             Ok(None) | Err(_) => form.get("client_id").unwrap_or_default().to_owned(),
         };
         let why = match on.state.get::<Client>(&client) {
-            Some(known) if LogoutRedirect::of(known, &form).is_some() => return Outcome::answer(None),
+            Some(known) if LogoutRedirect::from_request(known, &form).is_some() => return Outcome::answer(None),
             Some(_) => format!(
                 "the post-logout redirect URI is not registered for this client: {offered:?}; if the URI belongs to \
                  the client, add it to post_logout_redirect_uris"
@@ -180,7 +180,7 @@ impl Question for CheckLogoutRedirect {
 
 impl LogoutRedirect {
     /// The `post_logout_redirect_uri` of a request, if it matches a registered one by the rules for redirect URIs.
-    fn of(client: &Client, form: &Form) -> Option<LogoutRedirect> {
+    fn from_request(client: &Client, form: &Form) -> Option<LogoutRedirect> {
         let named = form.get("post_logout_redirect_uri")?;
         let is_registered =
             client.post_logout_redirect_uris.iter().any(|known| redirect_matches(client, known, named));
@@ -194,7 +194,7 @@ fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Valu
     let Some(token) = form.get("id_token_hint") else { return Ok(None) };
     let claims = match verify_hint(on, token) {
         Ok(claims) => claims,
-        Err(TokenError::UnknownKey(kid)) => return Err(on.state.newer(DataKey::TokenKey(kid))),
+        Err(TokenError::UnknownKey(kid)) => return Err(on.state.newer_lookup(DataKey::TokenKey(kid))),
         Err(_) => return Ok(None),
     };
     let client = if claims["aud"].is_array() { &claims["azp"] } else { &claims["aud"] };
@@ -203,14 +203,14 @@ fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Valu
 }
 
 /// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
-fn hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<IdTokenHint<'a>>, MissingData> {
+fn read_id_token_hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<IdTokenHint<'a>>, MissingData> {
     let Some((id, claims)) = verified_claims(on, form)? else { return Ok(None) };
-    let newer = || on.state.newer(DataKey::Client(id.clone()));
+    let newer = || on.state.newer_lookup(DataKey::Client(id.clone()));
     let client = on.state.get::<Client>(&id).ok_or_else(newer)?;
     let redirect = match form.get("post_logout_redirect_uri") {
         None => None,
         // The address may have been registered on another node a moment ago.
-        Some(_) => Some(LogoutRedirect::of(client, form).ok_or_else(newer)?),
+        Some(_) => Some(LogoutRedirect::from_request(client, form).ok_or_else(newer)?),
     };
     Ok(Some(IdTokenHint { id, client, claims, redirect }))
 }

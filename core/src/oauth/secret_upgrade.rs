@@ -1,5 +1,6 @@
-//! The first use of an imported client secret. Checking a foreign hash is slow, so client authentication never does it.
-//! The node asks this question first, which replaces the foreign hash with the secret's SHA-256.
+//! Upgrades the hash of an imported client secret at its first use. Checking a foreign hash is slow, so client
+//! authentication never does it. The node runs this request first, which replaces the foreign hash with the secret's
+//! SHA-256.
 
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
@@ -20,7 +21,7 @@ impl UpgradeSecret {
     /// The checks that must precede a request: one for each reading of its secret, if only a foreign hash can verify it.
     pub fn needed_for(request: &ClientRequest, view: &View, now: Wall) -> Vec<UpgradeSecret> {
         let any_imported = view.ids(ImportedSecret::COLLECTION, "").next();
-        let Some((id, secrets)) = any_imported.and_then(|_| request.secrets()) else { return Vec::new() };
+        let Some((id, secrets)) = any_imported.and_then(|_| request.secret_candidates()) else { return Vec::new() };
         let is_known = |secret: &Zeroizing<String>| {
             bool::from(secret_matches(view.client_secret(&id), &Sha256::digest(secret.as_bytes()).into(), now))
         };
@@ -54,7 +55,7 @@ impl Question for UpgradeSecret {
         let Some((reference, hash)) = foreign_hash(on.state, &self.id, on.now.wall) else {
             return Outcome::answer(false);
         };
-        let Some(matches) = on.known.verified(hash) else {
+        let Some(matches) = on.known.password_matches(hash) else {
             return Outcome::Work(Work::VerifyPassword { password: self.secret.clone(), hash: hash.to_owned() });
         };
         let (id, digest) = (self.id.as_str(), Sha256::digest(self.secret.as_bytes()).into());

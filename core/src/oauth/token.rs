@@ -121,7 +121,7 @@ impl Decision for IssueToken {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let IssueToken(presentation) = self;
-        let signer = signer(on.state, on.now)?;
+        let signer = current_signer(on.state, on.now)?;
         let caller = authenticate_for_tokens(on, presentation)?;
         let form = &presentation.form;
         let name = form.get("grant_type").ok_or_else(|| OAuthError::invalid_request("grant_type is missing"))?;
@@ -134,7 +134,7 @@ impl Decision for IssueToken {
         }
         let bound = token_binding(on, presentation, caller.client)?;
         let ClientRequest { decrypted: opened, user: person, .. } = presentation;
-        let (tag, bound) = (presentation.tag(on), bound.as_ref());
+        let (tag, bound) = (presentation.request_tag(on), bound.as_ref());
         let presentation = Some(presentation);
         (grant.issue)(&GrantRequest {
             on,
@@ -183,7 +183,7 @@ fn unsupported_grant() -> OAuthError {
 
 /// The key that signs tokens on this node. There is none while the node is not ready, and from the instant that its
 /// clock jumps.
-pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
+pub(super) fn current_signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
     if !view.may(Activity::Issue(now)) {
         let has_jumped = !view.trusts(now);
         let cause =
@@ -231,8 +231,8 @@ impl GrantedTokens {
         let claims = AccessTokenClaims { person: person.map(PendingPayload::seal), ..self.claims };
         let all = AllClaims { claims: &claims, user_claims: &user_claims, more: &more };
         let access_token = match self.keycloak_signer {
-            Some(signer) => signer.jwt("JWT", &all).sign(),
-            None => jwt::sign(jwt::unsigned(&signer.access_header, &all), &*signer.key),
+            Some(signer) => signer.build_jwt("JWT", &all).sign(),
+            None => jwt::sign(jwt::encode_unsigned(&signer.access_header, &all), &*signer.key),
         };
         let (refresh_token, refresh_expires_in) =
             match (refresh_token.map(PendingPayload::seal).or(kept), self.refresh_envelope) {

@@ -4,15 +4,15 @@
 use minicbor::{Decode, Encode};
 
 use super::mcp::McpGrant;
-use super::mcp::audience::{ServerAccess, ServerRecord, record};
+use super::mcp::audience::{ServerAccess, ServerRecord, build_records};
 use super::sealed::{self, DecryptError, PayloadKind};
 use super::verify::{SignatureCache, TokenError, VerifiedToken, verify};
 use super::{AccessTokenClaims, Audience, jwt};
 use crate::codec;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    Activity, Capability, CredentialKind, CutoffSubject, DataKey, GrantId, KnownCutoffs, MissingData, Rejection,
-    Requirements, Revocable, Sub, Validity, View,
+    Activity, Capability, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, KnownCutoffs,
+    MissingData, Requirements, Revocable, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -54,7 +54,7 @@ impl TokenUser {
     pub fn for_audience(&self, view: &View, audience: &[&str]) -> TokenUser {
         let servers = match self.mcp {
             Some(_) => None,
-            None => record(view, &self.name, audience, self.servers.as_deref().unwrap_or_default()),
+            None => build_records(view, &self.name, audience, self.servers.as_deref().unwrap_or_default()),
         };
         TokenUser { servers, ..self.clone() }
     }
@@ -91,7 +91,7 @@ pub(crate) enum TokenFault {
 
 impl TokenFault {
     /// Ends a request with one of its endpoint's errors.
-    pub fn stop<E>(self, invalid: E, unavailable: E) -> EarlyExit<E> {
+    pub fn into_early_exit<E>(self, invalid: E, unavailable: E) -> EarlyExit<E> {
         match self {
             TokenFault::Unavailable => unavailable.into(),
             TokenFault::Malformed | TokenFault::Invalid => invalid.into(),
@@ -106,12 +106,14 @@ impl Revocable for (&AccessTokenClaims, &TokenUser) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (claims, user) = *self;
         let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        require.cutoffs(&CutoffSubject::of_access(&user.name, user.client_key(&claims.client_id)), &known)?;
+        require.no_new_cutoffs(&CutoffSubject::of_access(&user.name, user.client_key(&claims.client_id)), &known)?;
         if let Some(origin) = &claims.origin {
-            require.cutoffs(&CutoffSubject::of_app(&user.name, origin), &known.of_origin())?;
+            require.no_new_cutoffs(&CutoffSubject::of_app(&user.name, origin), &known.for_original_client())?;
         }
-        require.grant(GrantId(claims.grant.as_deref().and_then(jwt::decode_exact).ok_or(Rejection::Revoked)?))?;
-        require.user(&user.name, user.sub)
+        require.unrevoked_grant(GrantId(
+            claims.grant.as_deref().and_then(jwt::decode_exact).ok_or(CredentialRejection::Revoked)?,
+        ))?;
+        require.enabled_user(&user.name, user.sub)
     }
 }
 
@@ -125,7 +127,7 @@ pub(crate) fn validate_access_token(
         return Err(TokenFault::Unavailable);
     }
     let VerifiedToken { claims, .. } = verify(on.state, token, on.now.wall, proof).map_err(|error| match error {
-        TokenError::UnknownKey(kid) => TokenFault::Missing(on.state.newer(DataKey::TokenKey(kid))),
+        TokenError::UnknownKey(kid) => TokenFault::Missing(on.state.newer_lookup(DataKey::TokenKey(kid))),
         TokenError::Malformed => TokenFault::Malformed,
         _ => TokenFault::Invalid,
     })?;
@@ -137,12 +139,12 @@ pub(crate) fn validate_access_token(
             // `iat` is rounded down.
             issued: Wall::from_seconds(claims.iat.saturating_add(1)),
         };
-        audience(&claims).iter().try_for_each(|name| access.check(on, name)).map_err(|_| TokenFault::Invalid)?;
+        audience_list(&claims).iter().try_for_each(|name| access.check(on, name)).map_err(|_| TokenFault::Invalid)?;
     }
     Ok(AcceptedToken { claims, user })
 }
 
-fn audience(claims: &AccessTokenClaims) -> &[String] {
+fn audience_list(claims: &AccessTokenClaims) -> &[String] {
     match &claims.aud {
         Audience::One(one) => std::slice::from_ref(one),
         Audience::Many(all) => all,
@@ -161,7 +163,7 @@ pub(super) fn decrypt_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Resu
     };
     let plaintext = plaintext.map_err(|error| match error {
         DecryptError::Invalid => TokenFault::Invalid,
-        DecryptError::Missing(key) => TokenFault::Missing(view.newer(key)),
+        DecryptError::Missing(key) => TokenFault::Missing(view.newer_lookup(key)),
     })?;
     codec::from_cbor(&plaintext).map(Some).map_err(|_| TokenFault::Invalid)
 }
@@ -172,20 +174,22 @@ fn validate_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<
     let (view, name) = (on.state, &*user.name);
     let client = user.client_key(&claims.client_id);
     view.check(&(claims, &user), on.now.wall).map_err(|rejection| match rejection {
-        Rejection::Unavailable => TokenFault::Unavailable,
-        Rejection::UnknownUser => TokenFault::Missing(view.referenced(DataKey::User(name.to_owned()))),
-        Rejection::DisabledUser => TokenFault::Missing(view.newer_use(name, client)),
+        CredentialRejection::Unavailable => TokenFault::Unavailable,
+        CredentialRejection::UnknownUser => {
+            TokenFault::Missing(view.reference_lookup(DataKey::User(name.to_owned())))
+        }
+        CredentialRejection::DisabledUser => TokenFault::Missing(view.app_access_lookup(name, client)),
         _ => TokenFault::Invalid,
     })?;
     if let Some(mcp) = &user.mcp {
         if !user.may_use(view, client) {
-            return Err(TokenFault::Missing(view.newer_use(name, client)));
+            return Err(TokenFault::Missing(view.app_access_lookup(name, client)));
         }
         mcp.check(view, &claims.client_id, name, user.is_mfa()).map_err(TokenFault::Missing)?;
         return Ok(Some(user));
     }
     match denied_app(view, &user, claims) {
-        Some(app) => Err(TokenFault::Missing(view.newer_use(name, app))),
+        Some(app) => Err(TokenFault::Missing(view.app_access_lookup(name, app))),
         None => Ok(Some(user)),
     }
 }
@@ -193,7 +197,7 @@ fn validate_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<
 /// Finds an app that the user may not use and that therefore invalidates the token: its client, the first client in a
 /// chain of exchanges, a service in an exchanged token's audience, or an MCP server in any token's audience.
 fn denied_app<'a>(view: &'a View, user: &TokenUser, claims: &'a AccessTokenClaims) -> Option<&'a str> {
-    let audience = audience(claims);
+    let audience = audience_list(claims);
     let (own, first) = (&*claims.client_id, claims.origin.as_deref());
     let denied = [Some(own), first].into_iter().flatten().find(|app| !user.may_use(view, app));
     let of_exchange =

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::claims::ClaimSelector;
 use super::dpop::{DpopError, DpopProof, ProofTarget};
-use super::mapping::Mapper;
+use super::mapping::ClaimMapper;
 use super::token_user::{AcceptedToken, validate_access_token};
 use super::verify::SignatureCache;
 use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, client_alg, signer_for};
@@ -108,7 +108,7 @@ impl UserInfo {
             .map_err(|_| BearerError::NotYet)?;
         claims.insert("iss".into(), on.state.issuer_for(profile).into_owned().into());
         claims.insert("aud".into(), client.into());
-        Ok(UserInfoReply::Signed(signer.jwt("JWT", &claims)))
+        Ok(UserInfoReply::Signed(signer.build_jwt("JWT", &claims)))
     }
 }
 
@@ -120,7 +120,7 @@ impl Decision for UserInfo {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<UserInfoReply, BearerError> {
         let AcceptedToken { claims, user: person } = validate_access_token(on, &self.token, &self.proof)
-            .map_err(|fault| fault.stop(BearerError::InvalidToken, BearerError::NotYet))?;
+            .map_err(|fault| fault.into_early_exit(BearerError::InvalidToken, BearerError::NotYet))?;
         self.check_binding(on, &claims)?;
         let scopes: Vec<&str> = claims.scope.as_deref().unwrap_or_default().split(' ').collect();
         match person {
@@ -129,9 +129,9 @@ impl Decision for UserInfo {
                 let source =
                     ClaimSelector { view: on.state, client, scopes: &scopes, named: &person.userinfo_claims };
                 let mut user_claims =
-                    match client.and_then(|it| Mapper::of_token(on.state, it, &claims, Some(&person.name))) {
+                    match client.and_then(|it| ClaimMapper::for_token(on.state, it, &claims, Some(&person.name))) {
                         Some(mapper) => {
-                            mapper.claims(ClaimTarget::Userinfo, &claims.sub, || source.for_user(&person.name))
+                            mapper.map_claims(ClaimTarget::Userinfo, &claims.sub, || source.for_user(&person.name))
                         }
                         None => source.for_user(&person.name),
                     };

@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 use super::jwt::{self, AccessTokenClaims, UnverifiedToken};
 use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::state::{
-    CredentialKind, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Rejection, Requirements, Revocable, Validity,
-    View,
+    CredentialKind, CredentialRejection, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Requirements, Revocable,
+    Validity, View,
 };
 use crate::time::Wall;
 
@@ -59,7 +59,7 @@ pub struct SignatureCache(OnceLock<bool>);
 /// Why the token is refused.
 pub fn verify(view: &View, token: &str, now: Wall, proof: &SignatureCache) -> Result<VerifiedToken, TokenError> {
     let presented = PresentedToken::read(token)?;
-    presented.judge(view, now, proof)?;
+    presented.validate(view, now, proof)?;
     Ok(VerifiedToken { claims: presented.token.claims, id: presented.id, expires: presented.expires })
 }
 
@@ -85,7 +85,7 @@ impl<'a> PresentedToken<'a> {
     ///
     /// # Errors
     /// Why the token is refused.
-    pub fn judge(&self, view: &View, now: Wall, proof: &SignatureCache) -> Result<(), TokenError> {
+    pub fn validate(&self, view: &View, now: Wall, proof: &SignatureCache) -> Result<(), TokenError> {
         let UnverifiedToken { kid, claims, signed, algorithm, signature } = &self.token;
         check_claims(view, claims, self.expires, now)?;
 
@@ -102,7 +102,7 @@ impl<'a> PresentedToken<'a> {
             return Err(TokenError::BadSignature);
         }
         view.recorded_validity(self, now).map_err(|rejection| match rejection {
-            Rejection::DeletedApp => TokenError::DeletedClient,
+            CredentialRejection::DeletedApp => TokenError::DeletedClient,
             _ => TokenError::Revoked,
         })
     }
@@ -127,10 +127,16 @@ impl Revocable for PresentedToken<'_> {
         let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
         let by_revocations = require
             .not_revoked(self.id)
-            .and(require.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
-            .and(require.cutoffs(origin.as_deref().map(CutoffSubject::Client).as_slice(), &known.of_origin()));
+            .and(require.no_new_cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
+            .and(require.no_new_cutoffs(
+                origin.as_deref().map(CutoffSubject::Client).as_slice(),
+                &known.for_original_client(),
+            ));
         enforce(Mutant::RevocationUnread, by_revocations)?;
-        enforce(Mutant::DeletedClientKept, [client_id].into_iter().chain(origin).try_for_each(|id| require.app(id)))
+        enforce(
+            Mutant::DeletedClientKept,
+            [client_id].into_iter().chain(origin).try_for_each(|id| require.app_not_deleted(id)),
+        )
     }
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::parts::{Freshness, OpenedFrame, RejectedFrame};
-use super::requests::OpenQuestion;
+use super::requests::UndecidedRequest;
 use super::{CallId, Effect, Endpoint, ExchangeId, Replica};
 use crate::config::CLAIM_TIMEOUT;
 use crate::crdt::NodeId;
@@ -19,8 +19,8 @@ use crate::wire::claim;
 const MIN_MEMBERS_FOR_MAJORITY: usize = 3;
 
 impl Replica {
-    /// Carries out a question's request, and decides the question again as soon as there is a result.
-    pub(super) fn arbitrate(&mut self, call: CallId, pending: OpenQuestion, request: ArbiterRequest) {
+    /// Performs the arbitration that a request needs, and evaluates the request again as soon as there is a result.
+    pub(super) fn arbitrate(&mut self, call: CallId, pending: UndecidedRequest, request: ArbiterRequest) {
         let now = self.clock.tick();
         let reply = match request {
             ArbiterRequest::Choose { user, ttl } => self.choose_arbiter(user, ttl),
@@ -35,8 +35,8 @@ impl Replica {
             }
         };
         match reply {
-            Some(reply) => self.resume(call, pending, reply),
-            None => self.answer(call, Err(Unavailable::Busy), Receipt::default()),
+            Some(reply) => self.resume_request(call, pending, reply),
+            None => self.send_response(call, Err(Unavailable::Busy), Receipt::default()),
         }
     }
 
@@ -61,14 +61,14 @@ impl Replica {
         is_large && enforce(Mutant::MinorityUsesMajority, reached * 2 > members)
     }
 
-    fn resume(&mut self, call: CallId, mut pending: OpenQuestion, reply: ArbiterReply) {
-        pending.known.learn(WorkResult::Arbitrated(reply));
-        self.decide(call, pending);
+    fn resume_request(&mut self, call: CallId, mut pending: UndecidedRequest, reply: ArbiterReply) {
+        pending.known.record_result(WorkResult::Arbitrated(reply));
+        self.decide_request(call, pending);
     }
 
     /// Repeats or gives up the claims that are due.
     pub(super) fn advance_claims(&mut self) {
-        for call in self.forwarded_claims.due(self.clock.tick()) {
+        for call in self.forwarded_claims.due_calls(self.clock.tick()) {
             self.send_claim(call);
         }
     }
@@ -76,48 +76,48 @@ impl Replica {
     /// Starts the next attempt of a claim. Gives the claim up if no attempt is left or the issuer is not a peer.
     fn send_claim(&mut self, call: CallId) {
         let exchange = self.gossip.next_exchange_id();
-        let attempt = self.forwarded_claims.attempt(call, exchange, self.clock.tick());
+        let attempt = self.forwarded_claims.start_attempt(call, exchange, self.clock.tick());
         let request = attempt.and_then(|(arbiter, claim)| {
-            let (frame, _) = self.seal(arbiter, Purpose::Claim, claim::encode(&claim))?;
+            let (frame, _) = self.seal_frame(arbiter, Purpose::Claim, claim::encode(&claim))?;
             Some((self.destination(arbiter)?, frame))
         });
         let Some((to, frame)) = request else {
             return self.finish_claim(call, ArbiterReply::Unreachable);
         };
-        self.count_out(to.node, frame.len());
+        self.count_sent_frame(to.node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
     }
 
     fn finish_claim(&mut self, call: CallId, reply: ArbiterReply) {
         if let Some(forwarded) = self.forwarded_claims.remove(call) {
-            self.resume(call, forwarded.asked, reply);
+            self.resume_request(call, forwarded.asked, reply);
         }
     }
 
     /// Answers a peer's claim. The answer depends on no write, so it is sent at once.
-    pub(super) fn answer_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
+    pub(super) fn respond_to_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
         let is_supported = self.journal.durable().supports(Capability::ISSUER_ARBITER);
         let Some(claim) = claim::decode(&packet.body).ok().filter(|_| is_supported) else {
             return self
                 .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Malformed, proven: None });
         };
         let status = self.open_codes.claim(&claim, self.clock.tick());
-        let frame = self.seal(from, Purpose::ClaimAnswer, claim::encode_answer(&claim, status));
+        let frame = self.seal_frame(from, Purpose::ClaimAnswer, claim::encode_response(&claim, status));
         if let Some((frame, _)) = &frame {
-            self.count_out(from, frame.len());
+            self.count_sent_frame(from, frame.len());
         }
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::NotAdmitted) });
     }
 
     /// Handles the end of an exchange, with the reply if there is one. Returns false if the exchange is not a claim.
     pub(super) fn end_claim_attempt(&mut self, exchange: ExchangeId, reply: Option<&[u8]>) -> bool {
-        let Some((call, arbiter, claim)) = self.forwarded_claims.find(exchange) else { return false };
-        match reply.map_or(Ok(None), |bytes| self.read_claim_answer(arbiter, &claim, bytes)) {
+        let Some((call, arbiter, claim)) = self.forwarded_claims.find_attempt(exchange) else { return false };
+        match reply.map_or(Ok(None), |bytes| self.read_claim_response(arbiter, &claim, bytes)) {
             Ok(Some(status)) => self.finish_claim(call, ArbiterReply::Claimed(status)),
-            Ok(None) => self.forwarded_claims.fail(call, exchange, self.clock.tick()),
+            Ok(None) => self.forwarded_claims.record_failure(call, exchange, self.clock.tick()),
             Err(rejected) => {
                 self.count_reject(&rejected);
-                self.forwarded_claims.fail(call, exchange, self.clock.tick());
+                self.forwarded_claims.record_failure(call, exchange, self.clock.tick());
             }
         }
         true
@@ -125,7 +125,7 @@ impl Replica {
 
     /// Opens the issuing node's answer, which is fresh because it repeats the random redemption ID. Returns `None` for
     /// a signed refusal of the frame; gossip rounds receive the same refusal and act on it.
-    fn read_claim_answer(
+    fn read_claim_response(
         &mut self,
         arbiter: NodeId,
         claim: &CodeClaim,
@@ -133,12 +133,12 @@ impl Replica {
     ) -> Result<Option<ClaimStatus>, RejectedFrame> {
         let purposes = [Purpose::ClaimAnswer, Purpose::SyncReply];
         let OpenedFrame { from, packet } = self.open(bytes, &purposes, Freshness::Answer)?;
-        self.count_in(from, bytes.len());
+        self.count_received_frame(from, bytes.len());
         if packet.purpose == Purpose::SyncReply {
             return Ok(None);
         }
         let reject = |reason| RejectedFrame { from: Some(from), reason, proven: None };
-        let (answered, status) = claim::decode_answer(&packet.body).map_err(reject)?;
+        let (answered, status) = claim::decode_response(&packet.body).map_err(reject)?;
         if (from, answered) == (arbiter, *claim) { Ok(Some(status)) } else { Err(reject(Reject::Mismatched)) }
     }
 }

@@ -47,7 +47,7 @@ pub enum BootError {
 const RANDOM_BITS: u32 = 20;
 
 /// The wall time from which an incarnation was derived, or a later one.
-pub(super) fn start_of(incarnation: Incarnation) -> Wall {
+pub(super) fn incarnation_start(incarnation: Incarnation) -> Wall {
     Wall(incarnation.0 >> RANDOM_BITS)
 }
 
@@ -95,13 +95,13 @@ impl Replica {
     ) -> Result<(Replica, super::Effects), BootError> {
         validate_config(&config)?;
         let verifier = StoreVerifier::new(sealing.1.clone(), keys.clone());
-        let loaded = recovered.load(EntryKind::known(&config), &verifier)?;
+        let loaded = recovered.load(EntryKind::known_kinds_mask(&config), &verifier)?;
         if !has_all_marks(&loaded, keys.node()) {
             return Err(BootError::Unsound);
         }
         let config = with_cluster_key(config, &loaded.statements, keys.node(), &sealing.1)?;
         let restored = loaded.meta.put_back;
-        let mut replica = Replica::assemble(sealing, config, keys, loaded, seed, now);
+        let mut replica = Replica::from_parts(sealing, config, keys, loaded, seed, now);
         let effects = replica.begin_incarnation(restored);
         Ok((replica, effects))
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Replica;
-use super::parts::Absence;
+use super::parts::Downtime;
 use crate::config::MAX_SHORT_STOP;
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
@@ -21,7 +21,7 @@ impl Replica {
             return;
         }
         let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
-        let is_stale = |peer: &Peer| (is_supported && view.mark_of(peer.node).is_some()) || peer.is_absent();
+        let is_stale = |peer: &Peer| (is_supported && view.recovery_mark_of(peer.node).is_some()) || peer.is_absent();
         let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
         let is_source = |peer: &Peer| match self.recovery.awaited_since() {
             Some(_) if is_supported => false,
@@ -36,7 +36,7 @@ impl Replica {
         };
         let peers = || self.gossip.peers.values();
         if peers().any(is_source) || (peers().all(is_exhausted) && !self.lacks_first_transfer()) {
-            self.journal.catch_up(self.clock.now());
+            self.journal.mark_caught_up(self.clock.now());
             self.advance_recovery();
             self.update_readiness();
         }
@@ -54,20 +54,20 @@ impl Replica {
     /// Returns true while this node waits for its peers after a long absence.
     pub(super) fn is_absent(&self) -> bool {
         let limit = self.journal.head().config.gossip.max_absence;
-        let is_long = self.absence.length(self.clock.now()).is_some_and(|length| length > limit);
+        let is_long = self.absence.duration(self.clock.now()).is_some_and(|length| length > limit);
         trigger(Mutant::AbsenceIgnored, is_long && !self.gossip.peers.is_empty())
     }
 
     /// Ends the absence once peers have brought this node up to date.
-    pub(super) fn review_absence(&mut self) {
-        if !self.clock.is_doubtful() && !self.is_recovering() && Absence::has_caught_up(&self.gossip) {
-            self.end_absence();
+    pub(super) fn check_downtime(&mut self) {
+        if !self.clock.is_doubtful() && !self.is_recovering() && Downtime::has_caught_up(&self.gossip) {
+            self.end_downtime();
         }
     }
 
-    fn end_absence(&mut self) {
+    fn end_downtime(&mut self) {
         if self.is_absent() {
-            self.journal.touch_meta();
+            self.journal.mark_meta_dirty();
         }
         self.absence.end(self.clock.now());
     }
@@ -76,7 +76,7 @@ impl Replica {
     pub(super) fn stop_waiting_for_peers(&mut self, peer: Option<NodeId>) {
         match peer {
             Some(peer) => self.recovery.trust_statements_of(peer),
-            None => self.end_absence(),
+            None => self.end_downtime(),
         }
         self.upkeep.schedule(self.clock.tick());
     }
@@ -84,8 +84,8 @@ impl Replica {
     /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
     /// more than it protects.
     pub(super) fn is_back_from_short_stop(&self) -> bool {
-        let has_contact = |peer: &Peer| peer.is_reachable() || peer.answers() || peer.has_sent_message();
-        self.absence.length(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
+        let has_contact = |peer: &Peer| peer.is_reachable() || peer.did_respond() || peer.has_sent_message();
+        self.absence.duration(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
             && trigger(Mutant::ShortStopWaits, !self.gossip.peers.values().any(has_contact))
     }
@@ -107,7 +107,7 @@ impl Replica {
     pub(super) fn record_activity(&mut self) {
         let [stored, current] = [self.journal.active_at(), self.active_at()].map(Option::unwrap_or_default);
         if current.since(stored) >= ACTIVITY_INTERVAL || stored.since(current) > self.max_drift() {
-            self.journal.touch_meta();
+            self.journal.mark_meta_dirty();
         }
     }
 }

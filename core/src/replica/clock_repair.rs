@@ -18,10 +18,10 @@ impl Replica {
     pub(super) fn advance_time(&mut self, now: Now) {
         if self.clock.advance(now, self.max_drift()) {
             self.gossip.doubt_clock();
-            self.gossip.peers.values_mut().for_each(|peer| peer.ask_soon(false, now.tick));
+            self.gossip.peers.values_mut().for_each(|peer| peer.schedule_urgent_round(false, now.tick));
             self.update_readiness();
         } else if !self.clock.is_doubtful() {
-            self.journal.note_reading(now);
+            self.journal.set_clock_reading(now);
         }
     }
 
@@ -38,16 +38,16 @@ impl Replica {
     pub(super) fn review_clock(&mut self) {
         let (before, config) = (self.clock.doubts(), self.journal.head().config.clone());
         self.gossip.expire_clock_votes(&config.gossip, self.clock.tick());
-        self.clock.review(&self.gossip, self.max_drift());
+        self.clock.update_doubts(&self.gossip, self.max_drift());
         if before.outvoted && !self.clock.doubts().outvoted {
             self.fall_behind();
         }
         self.fetch_deleted_entries();
-        self.clock.note_deleted_early(self.is_premature(self.journal.deleted_until()));
+        self.clock.set_deleted_early(self.is_premature(self.journal.deleted_until()));
         if self.clock.is_doubtful() {
             return;
         }
-        if before != self.clock.doubts() || self.clock.last().wall() > self.journal.head().latest_stamp() {
+        if before != self.clock.doubts() || self.clock.last_timestamp().wall() > self.journal.head().latest_stamp() {
             self.reset_hybrid_clock();
         }
         if !self.journal.has_failed() {
@@ -64,13 +64,13 @@ impl Replica {
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
         if !self.journal.has_failed() && self.is_premature(self.journal.deleted_until()) {
             self.journal.lower_purge_mark(self.purge_horizon());
-            self.revoke(Revocation::Everything, self.clock.wall());
+            self.apply_revocation(Revocation::Everything, self.clock.wall());
         }
         self.update_readiness();
     }
 
     fn repair_after_correction(&mut self) {
-        if self.is_premature(self.journal.head().entries.mark()) {
+        if self.is_premature(self.journal.head().entries.purge_mark()) {
             self.journal.lower_purge_mark(self.purge_horizon().max(self.journal.deleted_until()));
             self.fall_behind(); // Entries below the mark were refused when peers sent them.
         }
@@ -93,7 +93,7 @@ impl Replica {
         let is_intact = |peer: &Peer| {
             peer.confirms_clock()
                 && peer.purge_mark().is_some_and(|mark| mark > Wall(0) && !self.is_premature(mark))
-                && self.journal.head().mark_of(peer.node).is_none()
+                && self.journal.head().recovery_mark_of(peer.node).is_none()
         };
         let is_needed = self.is_premature(self.journal.deleted_until()) && !self.journal.has_failed();
         if is_needed && is_confirmed(&self.gossip) && self.gossip.peers.values().any(is_intact) {
@@ -107,7 +107,7 @@ impl Replica {
     /// Stops validating until this node has compared its data with a peer again.
     fn fall_behind(&mut self) {
         if !self.gossip.peers.is_empty() {
-            self.journal.fall_behind(self.clock.now());
+            self.journal.mark_behind(self.clock.now());
             self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
         }
     }
@@ -115,7 +115,7 @@ impl Replica {
     /// Sets the hybrid clock to the greatest timestamp that a correct clock could have produced. Later timestamps
     /// come from this node's clock before its correction, or from an impersonator.
     fn reset_hybrid_clock(&mut self) {
-        self.journal.note_reading(self.clock.now());
+        self.journal.set_clock_reading(self.clock.now());
         let until = self.journal.head().latest_stamp();
         let stamps = self.journal.head().cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.hlc);
         let latest = stamps.filter(|stamp| stamp.wall() <= until).max();
@@ -141,12 +141,12 @@ impl Replica {
     /// that they all purge the same entries.
     pub(super) fn purge_horizon(&self) -> Wall {
         let over = self.clock.wall().before(self.max_drift() * 2);
-        Wall(Epoch::of(over).start().0.saturating_sub(1))
+        Wall(Epoch::containing(over).start().0.saturating_sub(1))
     }
 
     /// Purges expired entries. A clock that is far ahead would delete entries that are still needed, so a majority must
     /// have confirmed it first.
-    pub(super) fn purge(&mut self) {
+    pub(super) fn purge_expired(&mut self) {
         if self.upkeep.may_renew_cutoffs(self.clock.wall()) {
             self.renew_unreplicated_cutoffs();
         }

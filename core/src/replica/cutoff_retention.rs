@@ -44,7 +44,7 @@ impl Replica {
     pub(super) fn needed_expiry(&self, id: EntryId, value: &EntryValue, expiry: Wall) -> Wall {
         let entries = &self.journal.head().entries;
         let is_new = || entries.get(&id).is_none_or(|known| id.join(known, value) != *known);
-        if id.kind != EntryKind::CUTOFF || entries.is_expired_for_ever(expiry) || !is_new() {
+        if id.kind != EntryKind::CUTOFF || entries.is_permanently_expired(expiry) || !is_new() {
             return expiry;
         }
         let now = self.clock.wall();
@@ -60,7 +60,7 @@ impl Replica {
     pub(super) fn purge_cutoffs_with(&mut self, peer: NodeId) {
         let Some(mark) = self.gossip.peers.get(&peer).and_then(Peer::purge_mark) else { return };
         let (mark, entries) = (mark.min(self.purge_horizon()), &self.journal.head().entries);
-        let is_due = mark > entries.mark() && entries.range(all_cutoffs()).any(|(_, expiry)| expiry <= mark);
+        let is_due = mark > entries.purge_mark() && entries.range(all_cutoffs()).any(|(_, expiry)| expiry <= mark);
         let may_purge = !self.clock.is_doubtful() && !self.journal.has_failed();
         if trigger(Mutant::ExpiredCutoffReturns, is_due && may_purge) {
             self.sweep_credentials();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::fault::Reject;
 use crate::gossip::Stats;
 use crate::replica::{CallId, Destination, ExchangeId, Fact, WriteId};
-use crate::request::{AnyAnswer, Receipt, Unavailable, Work};
+use crate::request::{AnyResponse, Receipt, Unavailable, Work};
 use crate::state::View;
 
 /// A request of the replica to its environment.
@@ -43,7 +43,7 @@ pub enum Effect {
         /// The question.
         call: CallId,
         /// The answer, in the type that belongs to the question, or the reason why the question was not decided.
-        answer: Result<AnyAnswer, Unavailable>,
+        answer: Result<AnyResponse, Unavailable>,
         /// Who holds its changes.
         receipt: Receipt,
     },

@@ -1,5 +1,5 @@
-//! Gossip rounds: processes the peer's half, and sends ours. The peer's half is merged and made durable before it is
-//! answered.
+//! Runs gossip rounds, in which two nodes each send the data that the other lacks. The peer's data is merged and made
+//! durable before this node responds.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ impl Replica {
             }
             Err(rejected) => return self.refuse_frame(call, &rejected),
         };
-        self.count_in(opened.from, bytes.len());
+        self.count_received_frame(opened.from, bytes.len());
         let OpenedFrame { from, packet } = opened;
         if packet.purpose != Purpose::Sync && self.is_outdated(from, &[]) {
             return self
@@ -43,7 +43,7 @@ impl Replica {
             return self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
         }
         if packet.purpose == Purpose::Claim {
-            return self.answer_claim(call, from, &packet);
+            return self.respond_to_claim(call, from, &packet);
         }
         if self.gossip.peers.get(&from).is_some_and(Peer::has_too_many_requests) {
             // One peer must not use up the capacity that the others need.
@@ -55,7 +55,7 @@ impl Replica {
         let nonce = packet.nonce;
         let result = match message::decode(&packet.body) {
             Ok(Body::Message(message)) if message.is_membership_only || self.recovery.is_verifying_members() => {
-                return self.answer_with_membership(call, from, nonce, *message);
+                return self.reply_with_membership(call, from, nonce, *message);
             }
             Ok(Body::Message(message)) => self.process_round(from, Incarnation(packet.incarnation), *message),
             Ok(Body::Refusal(_)) => Err(Reject::Mismatched),
@@ -64,7 +64,7 @@ impl Replica {
         match result {
             Ok(comparison) => {
                 if let Some(peer) = self.gossip.peers.get_mut(&from) {
-                    peer.note_question();
+                    peer.record_request();
                 }
                 self.journal.defer(DeferredEffect::RoundReply { call, peer: from, nonce, comparison });
                 self.update_readiness();
@@ -75,20 +75,20 @@ impl Replica {
 
     /// Handles a peer's reply.
     pub(super) fn on_reply(&mut self, exchange: ExchangeId, bytes: &[u8]) {
-        if self.wrapping.owns(exchange) {
+        if self.wrapping.is_key_fetch(exchange) {
             return self.on_wrapping_key_reply(exchange, bytes);
         }
         if self.end_claim_attempt(exchange, Some(bytes)) {
             return;
         }
-        let Some((peer, nonce, sent)) = self.gossip.replied(exchange) else {
+        let Some((peer, nonce, sent)) = self.gossip.record_reply(exchange) else {
             return; // The reply arrived after its round had timed out.
         };
         if let Err(rejected) = self.process_reply(exchange, peer, nonce, sent, bytes) {
             self.count_reject(&rejected);
             self.round_failed(peer, None);
             if let Some(peer) = self.gossip.peers.get_mut(&peer) {
-                peer.note_useless_reply();
+                peer.record_useless_reply();
             }
         }
     }
@@ -111,9 +111,9 @@ impl Replica {
         if from != peer || answers != Some(nonce) {
             return Err(RejectedFrame { from: Some(from), reason: Reject::Mismatched, proven: None });
         }
-        self.count_in(peer, bytes.len());
-        self.note_clock(peer, packet.sent);
-        let drifts = self.drifts(packet.sent, sent);
+        self.count_received_frame(peer, bytes.len());
+        self.record_clock_offset(peer, packet.sent);
+        let drifts = self.exceeds_clock_drift(packet.sent, sent);
         let message = match body {
             Body::Refusal(refusal) => {
                 self.on_refusal(peer, drifts, refusal);
@@ -129,7 +129,7 @@ impl Replica {
         }
         if message.is_membership_only || self.recovery.is_verifying_members() {
             self.gossip.complete_round(peer, exchange, self.clock.tick());
-            self.note_success(peer);
+            self.record_round_success(peer);
             self.merge_membership(peer, message);
             return Ok(());
         }
@@ -141,14 +141,14 @@ impl Replica {
 
     /// Returns true if the sender's clock differs too much from ours. The reply must have been made between our request
     /// and now.
-    fn drifts(&self, replied_at: Wall, requested_at: Tick) -> bool {
+    fn exceeds_clock_drift(&self, replied_at: Wall, requested_at: Tick) -> bool {
         let budget = self.journal.durable().config.gossip.max_clock_drift;
         let earliest = self.clock.wall().before(self.clock.tick().since(requested_at)).before(budget);
         replied_at < earliest || replied_at > self.clock.wall().after(budget)
     }
 
     pub(super) fn exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
-        if self.wrapping.owns(exchange) {
+        if self.wrapping.is_key_fetch(exchange) {
             self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
             self.round_failed(peer, reason);
@@ -160,9 +160,9 @@ impl Replica {
 
     pub(super) fn round_failed(&mut self, peer: NodeId, reason: Option<Reject>) {
         let config = self.journal.durable().config.clone();
-        self.gossip.failed(peer, &config.gossip, self.clock.tick());
+        self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
-        self.note_failure(peer, reason);
+        self.record_round_failure(peer, reason);
         self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
     }
 
@@ -214,7 +214,7 @@ impl Replica {
 
     /// Reports a delta that was given up before it was complete.
     pub(super) fn log_aborted_delta(&mut self, from: NodeId) {
-        let broken_off = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_broken_off());
+        let broken_off = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_aborted_transfer());
         if let Some(AbortedTransfer { parts, begun }) = broken_off {
             self.note(Fact::BrokenOff { from, parts, after_ms: self.clock.tick().since(begun).as_millis() as u64 });
         }
@@ -230,7 +230,7 @@ impl Replica {
             }
             // The peer's clock was fast, and it accepts requests again once its correction is confirmed.
             (Some(peer), now) if refusal.reason == Reject::Stale => {
-                peer.note_contact(now);
+                peer.record_contact(now);
                 peer.urgent = true;
             }
             _ => {}
@@ -247,13 +247,13 @@ impl Replica {
     /// Replies to a peer's half of a round, which is merged and durable now.
     pub(super) fn reply_round(&mut self, call: CallId, node: NodeId, nonce: Nonce, comparison: &PeerDigests) {
         if let Some(peer) = self.gossip.peers.get_mut(&node) {
-            peer.note_answer();
+            peer.record_response();
         }
-        let reply = self.with_local(|replica, local| {
+        let reply = self.with_local_state(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
-            peer.compare(local, comparison);
+            peer.compare_digests(local, comparison);
             let (message, sent) = peer.compose(local);
-            peer.presume(local, sent);
+            peer.assume_delivered(local, sent);
             Some(Message { answers: Some(nonce), is_absent: replica.is_absent(), ..message })
         });
         self.after_comparison(node);
@@ -264,7 +264,7 @@ impl Replica {
         let frame = reply.and_then(|message| self.seal_message(node, Purpose::SyncReply, &message));
         let frame = frame.map(|(frame, _)| frame);
         if let Some(frame) = &frame {
-            self.count_out(node, frame.len());
+            self.count_sent_frame(node, frame.len());
         }
         self.out.push(Effect::Reply { call, outcome: frame.ok_or(Reject::NotAdmitted) });
     }
@@ -276,13 +276,13 @@ impl Replica {
             return;
         };
         self.gossip.stats.last_round_at = Some(self.clock.wall());
-        self.note_success(node);
+        self.record_round_success(node);
         // In a large cluster, authors cannot push their changes to all nodes, so every node passes on what it learned. And
         // recovered keys sign only once a peer has agreed on all records.
-        let eager = self.gossip.relays() || !self.signing.is_settled();
-        let is_complete = self.with_local(|replica, local| {
+        let eager = self.gossip.must_relay() || !self.signing.is_settled();
+        let is_complete = self.with_local_state(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
-            peer.compare(local, comparison);
+            peer.compare_digests(local, comparison);
             peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
             Some(enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view)))
         });
@@ -305,7 +305,7 @@ impl Replica {
         if self.supports_recovery() && awaited.is_some_and(|(peer, since)| peer.has_confirmed(since)) {
             self.upkeep.schedule(self.clock.tick());
         }
-        self.answer_satisfied();
+        self.respond_to_satisfied();
     }
 
     /// Opens the rounds that are due.
@@ -313,12 +313,12 @@ impl Replica {
         if !self.speaks() || self.gossip.is_idle(self.clock.tick()) {
             return;
         }
-        for node in self.gossip.overdue(self.clock.tick()) {
+        for node in self.gossip.timed_out_peers(self.clock.tick()) {
             self.round_failed(node, None);
         }
         let view = self.journal.durable().clone();
         let awaited = self.questions.awaits_acks();
-        for node in self.gossip.due(&view, self.journal.record_digest(), awaited, self.clock.tick()) {
+        for node in self.gossip.due_peers(&view, self.journal.record_digest(), awaited, self.clock.tick()) {
             self.open_round(node);
         }
     }
@@ -329,9 +329,8 @@ impl Replica {
         }
         let half = match self.recovery.is_verifying_members() {
             true => Some((self.membership_message(None), SentSummary::default())),
-            false => {
-                self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local)))
-            }
+            false => self
+                .with_local_state(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local))),
         };
         let Some((message, carries)) = half else {
             return;
@@ -342,7 +341,7 @@ impl Replica {
             return self.round_failed(node, None);
         };
         let exchange = self.gossip.start_round(node, carries, nonce, &durable, self.clock.tick());
-        self.count_out(node, frame.len());
+        self.count_sent_frame(node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
     }
 
@@ -351,11 +350,11 @@ impl Replica {
     }
 
     pub(super) fn seal_message(&self, to: NodeId, purpose: Purpose, message: &Message) -> Option<(Vec<u8>, Nonce)> {
-        self.seal(to, purpose, message::encode_message(message))
+        self.seal_frame(to, purpose, message::encode_message(message))
     }
 
     /// Calls `act` with the durable state, as rounds describe it.
-    pub(super) fn with_local<T>(
+    pub(super) fn with_local_state<T>(
         &mut self,
         act: impl FnOnce(&mut Replica, &LocalState<'_>) -> Option<T>,
     ) -> Option<T> {
@@ -375,7 +374,7 @@ impl Replica {
         act(self, &local)
     }
 
-    pub(super) fn count_in(&mut self, from: NodeId, bytes: usize) {
+    pub(super) fn count_received_frame(&mut self, from: NodeId, bytes: usize) {
         if let Some(peer) = self.gossip.peers.get_mut(&from) {
             peer.stats.frames_in += 1;
             peer.stats.bytes_in += bytes as u64;
@@ -383,7 +382,7 @@ impl Replica {
         }
     }
 
-    pub(super) fn count_out(&mut self, to: NodeId, bytes: usize) {
+    pub(super) fn count_sent_frame(&mut self, to: NodeId, bytes: usize) {
         if let Some(peer) = self.gossip.peers.get_mut(&to) {
             peer.stats.frames_out += 1;
             peer.stats.bytes_out += bytes as u64;

@@ -66,7 +66,7 @@ impl Replica {
         // The message refers to a base that no receiver knows, so it says nothing about this node's data.
         let message =
             Message { base: u64::MAX, kinds: EntryKind::STATEMENT.bit(), arrivals, answers, ..Message::default() };
-        self.seal_for(to, kem_key, purpose, message::encode_message(&message)).map(|(frame, _)| frame)
+        self.seal_frame_for_key(to, kem_key, purpose, message::encode_message(&message)).map(|(frame, _)| frame)
     }
 
     /// All statements of the cluster key, if they are the reason why `node` is no longer a member. A part of them could make the receiver
@@ -76,7 +76,7 @@ impl Replica {
         if !roster.is_member(self.journal.durable().identity.node) || !self.is_expelled(node) {
             return Vec::new();
         }
-        let arrivals = roster.by_key().filter_map(|(_, statement)| {
+        let arrivals = roster.cluster_key_statements().filter_map(|(_, statement)| {
             let (id, value) = statement.entry();
             Some(WireEntry { kind: id.kind, id: id.id, expiry: entries.expiry(&id)?, value })
         });

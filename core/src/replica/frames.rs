@@ -1,7 +1,7 @@
 //! Connects frame encryption to the replica's state: checks peers' incarnations, records their clock offsets, counts
 //! rejected frames, and signs the refusals on which a peer must act.
 
-use super::parts::{Freshness, OpenedFrame, Outbound, RejectedFrame};
+use super::parts::{Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 use super::{CallId, Effect, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::KemPublicKey;
@@ -23,7 +23,7 @@ impl Replica {
         let opened = self.frames.open(bytes, purposes, freshness, view, now)?;
         let OpenedFrame { from, packet } = &opened;
         if freshness == Freshness::Clock {
-            self.note_clock(*from, packet.sent);
+            self.record_clock_offset(*from, packet.sent);
         }
         if Incarnation(packet.incarnation) < self.known_incarnation(*from) {
             return Err(RejectedFrame { from: Some(*from), reason: Reject::Superseded, proven: Some(packet.nonce) });
@@ -40,15 +40,15 @@ impl Replica {
 
     /// Encrypts a message body to a peer and signs it. Returns the frame and its nonce, which the reply will name, or
     /// `None` if the peer is not pinned or its KEM key is invalid.
-    pub(super) fn seal(&self, to: NodeId, purpose: Purpose, body: Vec<u8>) -> Option<(Vec<u8>, Nonce)> {
+    pub(super) fn seal_frame(&self, to: NodeId, purpose: Purpose, body: Vec<u8>) -> Option<(Vec<u8>, Nonce)> {
         let view = self.journal.durable();
         let pinned = view.pinned.get(&to)?;
         let record = view.nodes.get(&to);
-        self.seal_for(to, record.map_or(&pinned.kem_key, |record| &record.kem_key), purpose, body)
+        self.seal_frame_for_key(to, record.map_or(&pinned.kem_key, |record| &record.kem_key), purpose, body)
     }
 
     /// Seals a message like `seal`, but to a given KEM key, so the receiver need not be pinned.
-    pub(super) fn seal_for(
+    pub(super) fn seal_frame_for_key(
         &self,
         to: NodeId,
         kem_key: &KemPublicKey,
@@ -56,7 +56,7 @@ impl Replica {
         body: Vec<u8>,
     ) -> Option<(Vec<u8>, Nonce)> {
         let incarnation = self.journal.durable().identity.incarnation;
-        self.frames.seal(Outbound { to, purpose, incarnation, sent: self.clock.wall(), body }, kem_key)
+        self.frames.seal(OutboundMessage { to, purpose, incarnation, sent: self.clock.wall(), body }, kem_key)
     }
 
     /// Refuses a peer's request and counts the refusal. It is signed if the sender is authenticated and must act on
@@ -69,7 +69,7 @@ impl Replica {
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
             let is_clock_unproven = rejected.reason != Reject::Superseded && !self.clock.is_proven();
             let refusal = FrameRefusal { reason: rejected.reason, answers, record, is_clock_unproven };
-            self.seal(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
+            self.seal_frame(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
         });
         let outcome = signed.map(|(frame, _)| frame).ok_or(rejected.reason);
         self.out.push(Effect::Reply { call, outcome });
@@ -85,7 +85,7 @@ impl Replica {
         self.update_readiness();
     }
 
-    pub(super) fn note_clock(&mut self, from: NodeId, sent: Wall) {
+    pub(super) fn record_clock_offset(&mut self, from: NodeId, sent: Wall) {
         let offset = i64::try_from(sent.0).unwrap_or(i64::MAX).saturating_sub_unsigned(self.clock.wall().0);
         if let Some(peer) = self.gossip.peers.get_mut(&from) {
             peer.stats.clock_offset_ms = Some(offset);

@@ -89,7 +89,7 @@ impl IdentityKeys {
         &*self.gossip
     }
 
-    pub(super) fn opener(&self) -> &dyn DecapsulationKey {
+    pub(super) fn decapsulation_key(&self) -> &dyn DecapsulationKey {
         &*self.kem
     }
 
@@ -113,8 +113,8 @@ impl IdentityKeys {
 
     /// Decrypts a row of cells. Returns the same row as if its content were not secret, or `None` if this node did not
     /// encrypt it.
-    pub fn clear_row(&self, crypto: &Crypto, sealed: &Row) -> Option<Row> {
-        let clear = self.open_cell(crypto, &sealed.key, row::read_sealed_cell(sealed.value.as_deref()?)?)?;
+    pub fn decrypt_cell_row(&self, crypto: &Crypto, sealed: &Row) -> Option<Row> {
+        let clear = self.open_cell(crypto, &sealed.key, row::read_encrypted_cell(sealed.value.as_deref()?)?)?;
         Some(Row { table: sealed.table, key: sealed.key.clone(), value: Some(clear.to_vec()) })
     }
 

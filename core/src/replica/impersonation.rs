@@ -11,7 +11,7 @@ use crate::time::Wall;
 
 impl Replica {
     /// Looks through a delta that is about to be merged, for changes in this node's name that it does not hold.
-    pub(super) fn note_own_changes(&mut self, from: NodeId, delta: &Delta<CellId, Value>) {
+    pub(super) fn check_own_changes(&mut self, from: NodeId, delta: &Delta<CellId, Value>) {
         let local = self.journal.head().cells.vector().clone();
         for (replica, seq) in delta.vector.changes_since(&local) {
             if replica.node != self.keys.node() {
@@ -41,17 +41,17 @@ impl Replica {
     }
 
     /// Examines a record of this node that a peer sent.
-    pub(super) fn note_own_record(&mut self, from: NodeId, record: &NodeRecord) {
+    pub(super) fn check_own_record(&mut self, from: NodeId, record: &NodeRecord) {
         let replica = ReplicaId { node: record.node, incarnation: record.incarnation };
         let is_new = self.members.is_latest_foreign(record.signed);
         if is_new && !self.is_of_this_process(replica) && self.is_since_start(record.signed) {
-            self.members.note_foreign_record(record.signed);
+            self.members.track_foreign_record(record.signed);
             self.report_impersonation(from, "a node record");
         }
     }
 
-    /// Returns true if an entry that a peer sent is a statement about members that somebody else made in this node's
-    /// name.
+    /// Returns true if an entry from a peer is a membership statement that another process signed with this node's
+    /// key.
     pub(super) fn is_foreign_statement(&self, kind: EntryKind, id: [u8; 16], value: &EntryValue) -> bool {
         if !matches!(kind, EntryKind::STATEMENT | EntryKind::INVITATION) {
             return false;
@@ -75,7 +75,7 @@ impl Replica {
     }
 
     fn is_of_this_process(&self, replica: ReplicaId) -> bool {
-        self.members.has_used(replica.incarnation)
+        self.members.has_used_incarnation(replica.incarnation)
     }
 
     /// Returns true if a time certainly lies after the start of this process, even if clocks differ by as much as they may. An earlier

@@ -11,7 +11,7 @@ use crate::request::{AuditDetails, Change};
 use crate::state::{CellId, CollectionValue, ImportedPassword, Membership, Profile, View};
 use crate::wire::audit::AuditEntry;
 
-/// The most lines that one delta adds. Further changes are only counted, in one line for each author.
+/// The maximum number of lines that one delta adds. Further changes are only counted, in one line for each author.
 const MAX_MERGED_LINES: usize = 100;
 
 /// The action for the changes that a sign-in copies from a directory or an upstream provider.
@@ -75,8 +75,10 @@ impl Replica {
             let ops = self.journal.head().cells.get(key).into_iter().flat_map(|cell| cell.ops());
             let Some(op) = ops.filter(|op| !before.knows(op.dot)).max_by_key(|op| op.hlc) else { continue };
             // The index still describes the state before the merge. Purging a marker changes nothing.
-            let (was_deleted, exists) =
-                (self.journal.head().had_marker(key), self.journal.head().value(key.collection, &key.id).is_some());
+            let (was_deleted, exists) = (
+                self.journal.head().had_deletion_marker(key),
+                self.journal.head().value(key.collection, &key.id).is_some(),
+            );
             if was_deleted && op.value.is_none() {
                 continue;
             }
@@ -111,7 +113,7 @@ impl Replica {
     }
 }
 
-/// The name of a cell in the audit trail, such as `clients/5f…`.
+/// The name of a cell in the audit log, such as `clients/5f…`.
 pub(super) fn cell_name(cell: &CellId) -> String {
     format!("{}/{}", cell.collection.name(), cell.id).replace(char::is_control, " in ")
 }

@@ -67,19 +67,23 @@ impl Replica {
             return;
         }
         let view = self.journal.head();
-        let is_known = |name: &str| view.get::<UsersFileMarker>(name).is_some() || view.namesake(name).is_some();
+        let is_known =
+            |name: &str| view.get::<UsersFileMarker>(name).is_some() || view.user_with_same_name(name).is_some();
         for user in view.config.users.iter().filter(|user| is_known(&user.name)) {
-            self.recovery.note_imported(&user.name);
+            self.recovery.record_import(&user.name);
         }
         if let Some(record) = self.recovery.take_changed_record() {
-            self.journal.put(Table::Imports, imports::KEY.to_vec(), Some(record.to_bytes()));
+            self.journal.put_row(Table::Imports, imports::KEY.to_vec(), Some(record.to_bytes()));
         }
     }
 
     /// Writes the origins that an accepted database lacks, so that no other node imports these users again.
     pub(super) fn replicate_import_record(&mut self) {
-        let lost =
-            self.recovery.imported().iter().filter(|name| self.journal.head().get::<UsersFileMarker>(name).is_none());
+        let lost = self
+            .recovery
+            .imported_names()
+            .iter()
+            .filter(|name| self.journal.head().get::<UsersFileMarker>(name).is_none());
         let origins: Vec<Change> = lost
             .filter_map(|name| Change::put(name.as_str(), &UsersFileMarker { policy_defaults: None }).ok())
             .collect();
@@ -88,8 +92,9 @@ impl Replica {
 
     /// For a user who already exists, an import writes only the origin, so the import record does not prevent it.
     fn is_importable(&self, user: &StaticUser) -> bool {
-        let is_recorded = trigger(Mutant::UsersFileReimported, self.recovery.imported().contains(&user.name));
+        let is_recorded = trigger(Mutant::UsersFileReimported, self.recovery.imported_names().contains(&user.name));
         let view = self.journal.head();
-        view.get::<UsersFileMarker>(&user.name).is_none() && (!is_recorded || view.namesake(&user.name).is_some())
+        view.get::<UsersFileMarker>(&user.name).is_none()
+            && (!is_recorded || view.user_with_same_name(&user.name).is_some())
     }
 }

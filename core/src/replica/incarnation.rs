@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 
-use super::boot::{fresh_incarnation, start_of};
+use super::boot::{fresh_incarnation, incarnation_start};
 use super::parts::{
-    Absence, Clock, DeferredEffect, Frames, Journal, Members, PendingQuestions, RecordRewrite, Recovery,
-    SigningState, Upkeep, WrappingState,
+    Clock, DeferredEffect, Downtime, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, PendingRequests,
+    RecordRewrite, RecoveryState, SigningState, WrappingState,
 };
 use super::recovered::LoadedState;
 use super::{Effects, Fact, IdentityKeys, Replica};
@@ -61,7 +61,7 @@ fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
 }
 
 impl Replica {
-    pub(super) fn assemble(
+    pub(super) fn from_parts(
         (envelope, crypto): (Arc<dyn Envelope>, Crypto),
         config: Arc<Config>,
         keys: IdentityKeys,
@@ -69,7 +69,7 @@ impl Replica {
         seed: [u8; 32],
         now: Now,
     ) -> Replica {
-        let recovery = Recovery::at_boot(&loaded, keys.node(), &config, now.tick);
+        let recovery = RecoveryState::at_boot(&loaded, keys.node(), &config, now.tick);
         let LoadedState { cells, marks, records, former, pinned, entries, purged, statements, secrets, meta, .. } =
             loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
@@ -78,7 +78,7 @@ impl Replica {
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
         let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(RecoveryMark::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
-        let (aliases, settings) = (UserNameIndex::of(&cells), SettingsIndex::of(&cells));
+        let (aliases, settings) = (UserNameIndex::from_cells(&cells), SettingsIndex::from_cells(&cells));
         let mut head =
             View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
         head.index_merges();
@@ -87,17 +87,17 @@ impl Replica {
         let mut replica = Replica {
             journal: Journal::new(head, marks, purged, crypto.clone(), keys.clone(), cluster),
             clock: Clock::new(now, stamped, &meta),
-            frames: Frames::new(envelope, crypto.clone(), keys.clone(), cluster, now.wall),
+            frames: FrameCodec::new(envelope, crypto.clone(), keys.clone(), cluster, now.wall),
             gossip,
             signing: SigningState::default(),
             wrapping: WrappingState::default(),
-            questions: PendingQuestions::default(),
+            questions: PendingRequests::default(),
             open_codes: Default::default(),
             forwarded_claims: Default::default(),
-            members: Members::new(incarnation, statements),
+            members: LocalMembership::new(incarnation, statements),
             recovery,
-            absence: Absence::at_boot(meta.active_at, now.tick),
-            upkeep: Upkeep::new(now.tick),
+            absence: Downtime::at_boot(meta.active_at, now.tick),
+            upkeep: MaintenanceSchedule::new(now.tick),
             crypto,
             keys,
             out: Vec::new(),
@@ -115,7 +115,7 @@ impl Replica {
         let incarnation = self.journal.head().identity.incarnation;
         self.journal
             .defer(DeferredEffect::Note(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
-        self.journal.touch_meta();
+        self.journal.mark_meta_dirty();
         self.mint_first_wrapping_key();
         self.load_statements();
         self.begin_recovery(restored);
@@ -127,12 +127,12 @@ impl Replica {
 
     /// Signs a new version of this node's record.
     pub(super) fn sign_record(&mut self, RecordRewrite { beyond, is_urgent }: RecordRewrite) {
-        self.wrapping.note_announced();
+        self.wrapping.mark_announced();
         let own = self.journal.own_record().map_or(0, |own| own.version);
         // Versions start above the incarnation number, so that a node that lost its former versions does not use them
         // again.
         let version = own.max(beyond).max(self.journal.replica_id().incarnation.0) + 1;
-        let token_keys = self.signing.publish(version, beyond > own);
+        let token_keys = self.signing.publish_keys(version, beyond > own);
         let View { identity, config, wrapping, .. } = self.journal.head();
         let record = NodeRecord {
             node: self.keys.node(),
@@ -163,7 +163,7 @@ impl Replica {
     /// boots, so the replica continues under a greater incarnation. The second time, another process must be running
     /// with the same identity, so the replica stops.
     pub(super) fn on_superseded(&mut self, by: Incarnation) {
-        let stops = trigger(Mutant::CloneGoesOn, self.members.note_superseded());
+        let stops = trigger(Mutant::CloneGoesOn, self.members.mark_superseded());
         self.note(Fact::Superseded { by, stops });
         if stops {
             self.write_failed("another process is running with this node's identity");
@@ -177,14 +177,14 @@ impl Replica {
     /// frame, so a recovering node tries later ones until its clock has passed that one.
     pub(super) fn retry_incarnation(&mut self) {
         let (current, now) = (self.journal.head().identity.incarnation, self.clock.wall());
-        if self.is_recovering() && start_of(current).after(Duration::from_secs(1)) < now {
+        if self.is_recovering() && incarnation_start(current).after(Duration::from_secs(1)) < now {
             self.continue_as(fresh_incarnation(current, now, &self.crypto));
         }
     }
 
     /// Starts another incarnation within this process.
     pub(super) fn continue_as(&mut self, incarnation: Incarnation) {
-        self.members.note_incarnation(incarnation);
+        self.members.record_incarnation(incarnation);
         self.journal.begin_incarnation(incarnation);
         self.journal.rewrite_record(0);
     }
@@ -205,16 +205,16 @@ impl Replica {
             self.load_statements();
         }
         self.review_users_file();
-        self.journal.touch_keys(); // The allowlist decides whose keys count.
+        self.journal.mark_keys_dirty(); // The allowlist decides whose keys count.
         if moved || has_other_sections {
             self.journal.rewrite_record(0);
         }
     }
 
     /// Maintenance: signing keys, wrapping keys, purges and the removal of empty cells.
-    pub(super) fn upkeep(&mut self) {
+    pub(super) fn run_maintenance(&mut self) {
         let needs_signer = self.journal.head().signer.is_none() && !self.journal.has_failed();
-        if self.clock.tick() < self.upkeep.at() && !needs_signer {
+        if self.clock.tick() < self.upkeep.next_run_at() && !needs_signer {
             return;
         }
         let pause = if self.is_idle() { UPKEEP_INTERVAL } else { FAST_UPKEEP_INTERVAL };
@@ -235,14 +235,14 @@ impl Replica {
         self.advance_keys();
         self.maintain_wrapping_keys();
         self.maintain_roster();
-        self.date_file_policies();
+        self.timestamp_file_policies();
         self.maintain_role_groups();
         self.run_due_offboardings();
-        self.purge();
+        self.purge_expired();
         self.purge_markers();
         self.purge_tombstones();
         let (vector, now) = (self.journal.durable().cells.vector(), self.clock.tick());
-        self.gossip.peers.values_mut().for_each(|peer| peer.give_up_stuck(vector, now));
+        self.gossip.peers.values_mut().for_each(|peer| peer.abort_stuck_transfers(vector, now));
         for from in self.gossip.peers.keys().copied().collect::<Vec<_>>() {
             self.log_aborted_delta(from);
         }
@@ -254,7 +254,7 @@ impl Replica {
         let now = self.clock.wall();
         if !self.journal.head().former.is_empty() {
             self.journal.prune_former(None, now);
-            self.adopt_orphans();
+            self.adopt_orphaned_keys();
         }
         let signed = self.journal.own_record().map_or(now, |own| own.signed);
         let is_from_future = signed > now.after(self.journal.head().config.gossip.max_clock_drift);
@@ -269,7 +269,7 @@ impl Replica {
         let lacks = |algorithm: &JwsAlgorithm| {
             view.config.tokens.signs_with(*algorithm) && view.jws_signer(*algorithm).is_none()
         };
-        let has_all_keys = !self.signing.has_upcoming() && !JwsAlgorithm::FURTHER.iter().any(lacks);
+        let has_all_keys = !self.signing.has_upcoming() && !JwsAlgorithm::OPTIONAL.iter().any(lacks);
         view.readiness.is_ready() && self.wrapping.is_idle() && has_all_keys
     }
 

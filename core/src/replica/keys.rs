@@ -50,7 +50,7 @@ impl Replica {
     }
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired.
-    pub(super) fn adopt_orphans(&mut self) {
+    pub(super) fn adopt_orphaned_keys(&mut self) {
         if self.signing.adopt_orphans(self.journal.head(), self.clock.wall()) {
             self.journal.rewrite_record(0);
         }
@@ -65,7 +65,7 @@ impl Replica {
         }
         for algorithm in JwsAlgorithm::ALL {
             if self.signing.is_rotating(algorithm) {
-                self.rotate(algorithm);
+                self.rotate_key(algorithm);
             }
             // One step can make the next one due. The longest chain has four: forget, mint, acknowledge, activate.
             for _ in 0..4 {
@@ -120,15 +120,15 @@ impl Replica {
     pub(super) fn rotate_signing_keys(&mut self) -> bool {
         let config = self.journal.head().config.clone();
         let wanted = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));
-        wanted.filter(|algorithm| self.rotate(*algorithm)).count() > 0
+        wanted.filter(|algorithm| self.rotate_key(*algorithm)).count() > 0
     }
 
     /// Rotates the signing key of one algorithm. A key that takes long to make follows later.
-    fn rotate(&mut self, algorithm: JwsAlgorithm) -> bool {
-        let step = self.signing.rotation(algorithm);
+    fn rotate_key(&mut self, algorithm: JwsAlgorithm) -> bool {
+        let step = self.signing.rotation_step(algorithm);
         let is_due = step.is_some();
         let changed = self.apply_key_steps(step.into_iter().collect());
-        self.signing.note_rotation(algorithm, is_due && !changed);
+        self.signing.set_rotating(algorithm, is_due && !changed);
         changed
     }
 
@@ -139,8 +139,8 @@ impl Replica {
         let may_settle =
             || self.gossip.peers.values().any(agrees) || self.context().is_alone() || self.is_back_from_short_stop();
         if !self.signing.is_settled() && self.journal.view_number() > 0 && may_settle() {
-            self.signing.settle();
-            self.journal.touch_keys();
+            self.signing.enable_recovered_keys();
+            self.journal.mark_keys_dirty();
         }
     }
 
@@ -151,7 +151,7 @@ impl Replica {
 
     /// Updates the keys that verify tokens, and the keys that sign here.
     pub(super) fn refresh_keys(&mut self) {
-        if let Some(token_keys) = token_keys::rebuild(self.journal.head(), &self.crypto) {
+        if let Some(token_keys) = token_keys::rebuild_token_keys(self.journal.head(), &self.crypto) {
             self.journal.set_token_keys(token_keys);
         }
         let (signer, further) = self.signing.signers(self.journal.head());

@@ -30,7 +30,7 @@ impl Replica {
     pub(super) fn verify_records(&self, records: &[RawRecord]) -> Result<Vec<Arc<NodeRecord>>, Reject> {
         let mut verified = Vec::with_capacity(records.len());
         for (raw, signature) in records {
-            let known = record::subject(raw).and_then(|node| self.journal.head().nodes.get(&node));
+            let known = record::peek_node_id(raw).and_then(|node| self.journal.head().nodes.get(&node));
             if let Some(known) = known.filter(|known| known.raw == *raw) {
                 verified.push(known.clone());
                 continue;
@@ -52,7 +52,7 @@ impl Replica {
         let before = self.journal.head().nodes.clone();
         for record in records {
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
-                peer.presume_records([(record.node, record.version)]);
+                peer.assume_records_delivered([(record.node, record.version)]);
             }
             if record.node == self.keys.node() {
                 self.on_own_record(from, &record);
@@ -70,10 +70,10 @@ impl Replica {
             Some(known)
                 if mutate!(OlderRecordWins, known.version >= record.version, { known.version == record.version }) =>
             {
-                return self.journal.keep_former(record, self.clock.wall());
+                return self.journal.retain_previous_record(record, self.clock.wall());
             }
             Some(_) => {}
-            None if !self.has_room_for(record.node) => return,
+            None if !self.has_capacity_for(record.node) => return,
             None => {}
         }
         if self.journal.head().pinned.contains_key(&record.node) && !record.address.is_empty() {
@@ -87,7 +87,7 @@ impl Replica {
 
     /// Returns true if there is room for the record of a new node. Some places are reserved for members and former members: what they wrote
     /// stays, and their keys are needed to verify it.
-    fn has_room_for(&self, node: NodeId) -> bool {
+    fn has_capacity_for(&self, node: NodeId) -> bool {
         let View { roster, pinned, nodes, .. } = self.journal.head();
         let is_known = || roster.is_member(node) || roster.is_removed(node) || pinned.contains_key(&node);
         let limit = match roster.key() {
@@ -109,7 +109,7 @@ impl Replica {
 
     /// Handles a record of this node that a peer sent: of this incarnation, of another one, or of a clone.
     fn on_own_record(&mut self, from: NodeId, record: &NodeRecord) {
-        self.note_own_record(from, record);
+        self.check_own_record(from, record);
         let incarnation = self.journal.head().identity.incarnation;
         if record.incarnation > incarnation {
             return self.on_superseded(record.incarnation);
@@ -119,8 +119,8 @@ impl Replica {
             self.journal.rewrite_record(record.version);
         }
         if record.incarnation < incarnation {
-            self.journal.keep_former(Arc::new(record.clone()), self.clock.wall());
-            self.adopt_orphans();
+            self.journal.retain_previous_record(Arc::new(record.clone()), self.clock.wall());
+            self.adopt_orphaned_keys();
             self.follow_other_incarnation(record);
         }
     }
@@ -167,7 +167,7 @@ impl Replica {
     pub(super) fn merge_delta(&mut self, from: NodeId, verified: VerifiedDelta) -> Result<(), Reject> {
         let VerifiedDelta { delta, verified_marks } = verified;
         let before = self.journal.head().cells.vector().clone();
-        self.note_own_changes(from, &delta);
+        self.check_own_changes(from, &delta);
         let (until, ops) = (self.journal.head().latest_stamp(), delta.cells.iter().flat_map(|(_, cell)| cell.ops()));
         // A timestamp from too far in the future must not advance this node's hybrid clock.
         let latest = ops.map(|op| op.hlc).filter(|hlc| hlc.wall() <= until).max();
@@ -187,10 +187,10 @@ impl Replica {
             }
             let cells = &self.journal.head().cells;
             if changes.put.iter().any(|key| cells.get(key).is_some_and(|cell| !cell.is_live())) {
-                self.upkeep.note_removed();
+                self.upkeep.record_removal();
             }
             self.audit_merged(&changes, &before);
-            self.journal.touch_merged(changes.put.clone(), &before);
+            self.journal.mark_merged_dirty(changes.put.clone(), &before);
             self.complete_removals(&before, &sender, &changes.put);
         }
         self.record_progress(from);
@@ -208,7 +208,7 @@ impl Replica {
 
     fn record_progress(&mut self, from: NodeId) {
         if let Some(peer) = self.gossip.peers.get_mut(&from) {
-            peer.progressed();
+            peer.record_progress();
         }
     }
 

@@ -59,8 +59,8 @@ use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
 use parts::{
-    Absence, Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, PendingQuestions, Recovery, SigningState,
-    Upkeep, WrappingState,
+    Clock, Downtime, ForwardedClaims, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, OpenCodes,
+    PendingRequests, RecoveryState, SigningState, WrappingState,
 };
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
@@ -70,7 +70,7 @@ pub struct Replica {
     /// The replicated state, and the writes that make it durable.
     journal: Journal,
     clock: Clock,
-    frames: Frames,
+    frames: FrameCodec,
     /// The peers, and the rounds with them.
     gossip: Gossip,
     /// The keys that sign tokens.
@@ -78,17 +78,17 @@ pub struct Replica {
     /// The keys that encrypt cookies.
     wrapping: WrappingState,
     /// What callers wait for.
-    questions: PendingQuestions,
+    questions: PendingRequests,
     /// The authorization codes that this node arbitrates.
     open_codes: OpenCodes,
     /// The token requests that wait for the issuer of their code.
     forwarded_claims: ForwardedClaims,
-    members: Members,
+    members: LocalMembership,
     /// The `unconfirmed` mark, and the import of the users file.
-    recovery: Recovery,
-    absence: Absence,
+    recovery: RecoveryState,
+    absence: Downtime,
     /// The schedule of maintenance.
-    upkeep: Upkeep,
+    upkeep: MaintenanceSchedule,
     /// The effects of this event so far.
     out: Vec<Effect>,
 }
@@ -115,12 +115,12 @@ impl Replica {
             Event::Frame { call, bytes } => self.on_frame(call, &bytes),
             Event::Returned { exchange, bytes } => self.on_reply(exchange, &bytes),
             Event::Failed { exchange, status: _, reason } => self.exchange_failed(exchange, reason),
-            Event::Ask { call, actor, question, concern } => self.ask(call, actor, question, concern),
+            Event::Ask { call, actor, question, concern } => self.handle_call(call, actor, question, concern),
             Event::Report { call } => {
                 let stats = Box::new(self.stats());
                 self.out.push(Effect::Report { call, stats });
             }
-            Event::Watched => self.gossip.watch(self.clock.tick()),
+            Event::Watched => self.gossip.poll_all_peers(self.clock.tick()),
             Event::AcceptClock => self.accept_clock(),
             Event::Written(id) => self.on_written(id),
             Event::WriteFailed { reason } => self.write_failed(&reason),
@@ -134,7 +134,7 @@ impl Replica {
 
     /// When to call `handle` with a tick at the latest, and why.
     pub fn deadline(&self) -> (Tick, WakeReason) {
-        let upkeep = (self.upkeep.at(), WakeReason::Upkeep);
+        let upkeep = (self.upkeep.next_run_at(), WakeReason::Upkeep);
         let gossip = self.speaks().then(|| self.gossip.deadline());
         let claims = self.forwarded_claims.deadline().map(|at| (at, WakeReason::ClaimTimeout));
         let deadlines = self.questions.deadlines().chain(claims).chain(gossip).chain([upkeep]);
@@ -156,9 +156,9 @@ impl Replica {
     fn settle(&mut self) -> Effects {
         self.advance_claims();
         self.expire_waiters();
-        self.upkeep();
+        self.run_maintenance();
         self.close_write();
-        self.signing.note_signers(self.journal.durable());
+        self.signing.record_signers(self.journal.durable());
         self.resume_pulls();
         if self.journal.has_deferred() {
             self.close_write(); // Questions that waited for a round which has just been merged.

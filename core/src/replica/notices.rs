@@ -7,7 +7,7 @@ use crate::login::CredentialNotice;
 impl Replica {
     /// Reports notices once their changes are durable. They are not part of the response, so a caller cannot suppress
     /// them by disconnecting.
-    pub(super) fn notify(&mut self, notices: Vec<CredentialNotice>) {
+    pub(super) fn report_notices(&mut self, notices: Vec<CredentialNotice>) {
         for notice in notices {
             self.journal.defer(DeferredEffect::Note(Fact::CredentialsChanged { notice }));
         }

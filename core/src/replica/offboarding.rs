@@ -12,8 +12,9 @@ use crate::wire::audit::MAX_ENTRIES;
 
 /// How long a node leaves an offboarding to a reachable peer with a lower ID, so that usually only one writes it.
 const HEAD_START: Duration = Duration::from_secs(5);
-/// The most offboardings in one round of maintenance. The validator already rejects the others' credentials.
-const BATCH: usize = 100;
+/// The maximum number of offboardings in one round of maintenance. The validator already rejects the credentials of
+/// the remaining users.
+const BATCH_SIZE: usize = 100;
 
 impl Replica {
     pub(super) fn run_due_offboardings(&mut self) {
@@ -25,14 +26,14 @@ impl Replica {
         }
         let defers = self.gossip.peers.values().any(|peer| peer.node < view.identity.node && peer.is_reachable());
         let until = self.clock.wall().before(if defers { HEAD_START } else { Duration::ZERO });
-        let due = self.journal.head().due_offboardings(until).take(BATCH);
+        let due = self.journal.head().due_offboardings(until).take(BATCH_SIZE);
         for (user, schedule) in Vec::from_iter(due.map(|(user, schedule)| (user.to_owned(), schedule.clone()))) {
-            self.offboard(user, schedule);
+            self.offboard_user(user, schedule);
         }
     }
 
-    fn offboard(&mut self, user: String, schedule: OffboardingSchedule) {
-        let (state, request) = (self.newest(), OffboardUser { name: user.clone(), by: schedule.by.clone() });
+    fn offboard_user(&mut self, user: String, schedule: OffboardingSchedule) {
+        let (state, request) = (self.newest_view(), OffboardUser { name: user.clone(), by: schedule.by.clone() });
         let on =
             Context { state: &state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
         let Ok(((), changes)) = request.judge(&on) else { return };

@@ -7,9 +7,9 @@ use crate::state::{CollectionValue, FilePolicyStart};
 
 impl Replica {
     /// Starts the grace period of each audience that no node's file has named before.
-    pub(super) fn date_file_policies(&mut self) {
+    pub(super) fn timestamp_file_policies(&mut self) {
         let view = self.journal.head();
-        if !view.is_caught_up || view.unconfirmed().is_some() || !view.knows(FilePolicyStart::COLLECTION) {
+        if !view.is_caught_up || view.own_recovery_mark().is_some() || !view.knows(FilePolicyStart::COLLECTION) {
             return;
         }
         let audiences = view.config.policies.iter().flat_map(Policies::audiences);

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::parts::{Pull, PullResult};
-use super::requests::OpenQuestion;
+use super::parts::{PendingPull, PullResult};
+use super::requests::UndecidedRequest;
 use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
 use crate::crdt::{Hlc, NodeId};
@@ -12,8 +12,8 @@ use crate::mutants::mutate;
 use crate::state::{DataKey, LookupQuorum, MissingData};
 
 impl Replica {
-    /// Asks a few peers, or all, for the data that a question lacks.
-    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, pending: OpenQuestion) {
+    /// Queries some or all peers for the data that a request lacks.
+    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, pending: UndecidedRequest) {
         let now = self.clock.tick();
         // A client retries after a 503, but gives up if it is rejected. So a brief isolation must not make it unknown.
         let is_unknown_client = matches!(wanted.thing, DataKey::Client(_)) && wanted.seen == Hlc::default();
@@ -23,7 +23,7 @@ impl Replica {
             if is_unknown_client && was_connected { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted };
         let is_gossiped = !matches!(wanted.thing, DataKey::WrappingKey(_));
         // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
-        if self.newest().has(&wanted) {
+        if self.newest_view().has_newer(&wanted) {
             return self.on_lookup_done(call, pending, wanted, PullResult::Newer);
         }
         if self.gossip.peers.is_empty() || (is_gossiped && self.questions.is_cached_miss(&wanted, now)) {
@@ -35,15 +35,15 @@ impl Replica {
         let awaited = self.choose_lookup_peers(&wanted);
         for node in awaited.iter().filter(|_| is_gossiped) {
             if let Some(peer) = self.gossip.peers.get_mut(node) {
-                peer.ask_soon(matches!(wanted.thing, DataKey::TokenKey(_)), now);
+                peer.schedule_urgent_round(matches!(wanted.thing, DataKey::TokenKey(_)), now);
             }
         }
         let is_dead = |node: &NodeId| {
             self.gossip.peers.get(node).is_some_and(|peer| peer.is_timing_out(now)) && !self.awaits_changes_of(*node)
         };
         let dead: Vec<NodeId> = awaited.iter().copied().filter(is_dead).collect();
-        let mut pull = Pull::new(call, pending, wanted, awaited, now);
-        pull.skip(&dead);
+        let mut pull = PendingPull::new(call, pending, wanted, awaited, now);
+        pull.skip_peers(&dead);
         self.questions.look_up(pull);
     }
 
@@ -56,8 +56,7 @@ impl Replica {
     /// The nodes that have to answer before something counts as missing everywhere.
     fn choose_lookup_peers(&mut self, wanted: &MissingData) -> BTreeSet<NodeId> {
         match &wanted.thing {
-            // Here the question waits for the fetch of the key, which is tracked under this node's own id, and not for
-            // a peer.
+            // The request waits for the key fetch, which is tracked under this node's own ID instead of a peer's.
             DataKey::WrappingKey(id) if self.fetch_wrapping_key(*id) => BTreeSet::from([self.keys.node()]),
             DataKey::WrappingKey(_) => BTreeSet::new(),
             DataKey::Client(_)
@@ -72,16 +71,16 @@ impl Replica {
             | DataKey::TokenKey(_)
             | DataKey::Entry(_) => {
                 let count = if wanted.of_all { usize::MAX } else { PULL_PEERS };
-                self.gossip.ask_now(count).into_iter().collect()
+                self.gossip.select_peers_to_query(count).into_iter().collect()
             }
         }
     }
 
-    /// Resumes the questions whose missing data has arrived, whose peers have all answered, or whose time is over.
+    /// Resumes the requests whose missing data has arrived, whose peers have all responded, or that have timed out.
     pub(super) fn resume_pulls(&mut self) {
         let now = self.clock.tick();
         for pull in self.questions.take_due_pulls(now) {
-            match pull.result(&self.newest(), now) {
+            match pull.result(&self.newest_view(), now) {
                 None => self.questions.requeue_pull(pull),
                 Some(result) => {
                     mutate!(CallerForgotten, {
@@ -101,7 +100,7 @@ impl Replica {
     /// Resumes the requests and responses whose deadlines have passed.
     pub(super) fn expire_waiters(&mut self) {
         if self.questions.has_overdue(self.clock.tick()) {
-            self.answer_satisfied();
+            self.respond_to_satisfied();
         }
         self.resume_pulls();
     }

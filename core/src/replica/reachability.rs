@@ -10,20 +10,20 @@ use crate::gossip::Peer;
 
 impl Replica {
     /// Records how a round failed, and reports if the peer counts as lost from now on.
-    pub(super) fn note_failure(&mut self, node: NodeId, reason: Option<Reject>) {
+    pub(super) fn record_round_failure(&mut self, node: NodeId, reason: Option<Reject>) {
         let (heartbeat, now) = (self.journal.head().config.gossip.heartbeat, self.clock.tick());
         let peer = self.gossip.peers.get_mut(&node);
-        if let Some(downtime) = peer.and_then(|peer| peer.note_failure(reason, heartbeat, now)) {
-            let name = self.name_of(node);
+        if let Some(downtime) = peer.and_then(|peer| peer.record_failure(reason, heartbeat, now)) {
+            let name = self.peer_name(node);
             self.note(Fact::PeerLost { peer: node, name, reason, silent_ms: downtime.as_millis() as u64 });
         }
     }
 
     /// Records that a round with this peer succeeded, and reports if the peer was lost before.
-    pub(super) fn note_success(&mut self, node: NodeId) {
+    pub(super) fn record_round_success(&mut self, node: NodeId) {
         let now = self.clock.tick();
-        if let Some(away) = self.gossip.peers.get_mut(&node).and_then(|peer| peer.note_success(now)) {
-            let name = self.name_of(node);
+        if let Some(away) = self.gossip.peers.get_mut(&node).and_then(|peer| peer.record_success(now)) {
+            let name = self.peer_name(node);
             self.note(Fact::PeerBack { peer: node, name, away_ms: away.as_millis() as u64 });
         }
     }
@@ -45,12 +45,12 @@ impl Replica {
     pub(super) fn is_unjoined(&self) -> bool {
         let had_time =
             self.clock.tick().since(self.clock.started_at()) >= self.journal.head().config.gossip.heartbeat;
-        let answers = |peer: &Peer| peer.answers() && !peer.refuses_clock();
+        let answers = |peer: &Peer| peer.did_respond() && !peer.refuses_clock();
         had_time && self.gossip.peers.values().any(answers) && !self.gossip.peers.values().any(Peer::has_sent_message)
     }
 
     /// The name of a peer, or its address while its record is unknown.
-    pub(super) fn name_of(&self, node: NodeId) -> Arc<str> {
+    pub(super) fn peer_name(&self, node: NodeId) -> Arc<str> {
         let name = self.journal.head().nodes.get(&node).map(|record| record.name.clone());
         name.or_else(|| Some(self.gossip.peers.get(&node)?.address.clone())).unwrap_or_default()
     }

@@ -9,7 +9,7 @@ use crate::mutants::{Mutant, trigger};
 use crate::state::{Readiness, RoleGroupConflict};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
-const UNCONFIRMED: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
+const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
                            restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
 const LONG_ABSENCE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
@@ -70,7 +70,7 @@ pub(super) struct HealthFlags {
 
 impl HealthFlags {
     /// The name and a description of each existing obstacle. `failure` is the reason why the store failed.
-    fn reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
+    fn not_ready_reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
         let beyond = |what: &str| format!("{what}, by more than max_clock_drift");
         let behind = match self.clock {
             ClockDoubts { deleted_early: true, .. } => REVOCATIONS_DELETED.into(),
@@ -112,7 +112,7 @@ impl HealthFlags {
     fn describe_unconfirmed(&self) -> String {
         let nodes = &self.unanswered;
         match nodes.is_empty() {
-            true => UNCONFIRMED.into(),
+            true => UNCONFIRMED_MESSAGE.into(),
             false => format!(
                 "this node's list of members comes from a backup, and these peers have not confirmed it: {nodes}. \
                  Start them, name a current member with `symbolon node resume --from NODE` or, if none is left, run \
@@ -181,12 +181,12 @@ impl Replica {
     /// state.
     pub(super) fn update_readiness(&mut self) {
         self.review_clock();
-        self.review_absence();
-        let flags = self.obstacles();
-        if !self.upkeep.note_obstacles(&flags) {
+        self.check_downtime();
+        let flags = self.health_flags();
+        if !self.upkeep.update_health_flags(&flags) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
-        let reasons = flags.reasons(self.journal.failure().map_or("", |reason| &**reason));
+        let reasons = flags.not_ready_reasons(self.journal.failure().map_or("", |reason| &**reason));
         let readiness = Readiness { reasons, apart: flags.isolation_reason(), alarms: flags.alarms() };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         if former.reasons != readiness.reasons {
@@ -198,15 +198,15 @@ impl Replica {
         }
     }
 
-    fn obstacles(&self) -> HealthFlags {
+    fn health_flags(&self) -> HealthFlags {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         let undelivered = self.gossip.peers.values().filter(|peer| peer.has_lost_changes(view, now));
         HealthFlags {
             store: self.journal.has_failed(),
             starting: self.journal.view_number() == 0,
             clock: self.clock.doubts(),
-            purged_early: self.is_premature(view.entries.mark()),
-            clock_tie: self.clock.is_tied(),
+            purged_early: self.is_premature(view.entries.purge_mark()),
+            clock_tie: self.clock.is_vote_tied(),
             unsettled: !self.signing.is_settled(),
             absent: self.is_absent() && !self.is_recovering(),
             signing_key: self.lacks_signing_key(),
@@ -221,15 +221,15 @@ impl Replica {
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             role_groups: view.role_group_conflict(),
-            outdated: self.names_of(self.journal.head().outdated_peers().map(|record| record.node)),
+            outdated: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
             without_offboarding: view.members_ignoring_offboardings().join(", "),
-            unanswered: self.names_of(self.unanswered_peers()),
-            undelivered: self.names_of(undelivered.map(|peer| peer.node)),
+            unanswered: self.peer_names(self.unanswered_peers()),
+            undelivered: self.peer_names(undelivered.map(|peer| peer.node)),
         }
     }
 
-    fn names_of(&self, nodes: impl Iterator<Item = NodeId>) -> String {
-        nodes.map(|node| self.name_of(node)).collect::<Vec<_>>().join(", ")
+    fn peer_names(&self, nodes: impl Iterator<Item = NodeId>) -> String {
+        nodes.map(|node| self.peer_name(node)).collect::<Vec<_>>().join(", ")
     }
 
     /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are not members
@@ -245,6 +245,6 @@ impl Replica {
         let view = self.journal.durable();
         let lacks =
             |algorithm: &JwsAlgorithm| view.config.waits_for_key(*algorithm) && view.jws_signer(*algorithm).is_none();
-        view.signer.is_none() || (!self.signing.has_signed() && JwsAlgorithm::FURTHER.iter().any(lacks))
+        view.signer.is_none() || (!self.signing.has_signed() && JwsAlgorithm::OPTIONAL.iter().any(lacks))
     }
 }

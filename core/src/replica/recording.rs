@@ -61,7 +61,7 @@ pub struct RecordingHeader {
 
 impl RecordingHeader {
     /// The header line for an incarnation that begins with this view.
-    pub fn of(view: &View) -> RecordingHeader {
+    pub fn from_view(view: &View) -> RecordingHeader {
         let identity = &view.identity;
         let (name, digest) = (identity.name.to_string(), view.cells.root().to_string());
         RecordingHeader { version: VERSION, node: identity.node, name, digest, goes_on: false }

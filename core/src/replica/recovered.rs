@@ -17,7 +17,7 @@ use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPee
 use crate::time::Wall;
 use crate::wire::imports::ImportRecord;
 use crate::wire::mark::Mark;
-use crate::wire::row::{self, Meta};
+use crate::wire::row::{self, MetaRow};
 use crate::wire::{WireFault, upgrade};
 
 /// Everything that was read from disk. Rows may come in any order.
@@ -35,7 +35,7 @@ pub struct RecoveredRows {
     /// Statements about members, which may be newer than the rest.
     statements: Vec<Vec<u8>>,
     secrets: BTreeMap<Vec<u8>, Vec<u8>>,
-    meta: Option<Meta>,
+    meta: Option<MetaRow>,
     imports: Option<ImportRecord>,
     has_damaged_copy: bool,
     /// Why the first bad row cannot be read.
@@ -53,7 +53,7 @@ pub(super) struct LoadedState {
     pub purged: PurgedEntries,
     pub statements: Vec<Vec<u8>>,
     pub secrets: BTreeMap<Vec<u8>, Vec<u8>>,
-    pub meta: Meta,
+    pub meta: MetaRow,
     pub imports: Option<ImportRecord>,
     /// True if no replica has written to this database yet.
     pub is_new: bool,
@@ -76,15 +76,15 @@ enum RowContent {
     Pinned(Arc<PinnedPeer>),
     Entry((EntryKind, [u8; 16], Wall, EntryValue)),
     Secret(Vec<u8>, Vec<u8>),
-    Meta(Meta),
+    Meta(MetaRow),
     Imports(ImportRecord),
     Ignored,
 }
 
 impl Row {
     /// Returns true if this row belongs to a store of the earlier version.
-    pub fn is_former(&self) -> bool {
-        has_version(self.table) && self.value.as_deref().is_some_and(upgrade::is_former)
+    pub fn is_previous_version(&self) -> bool {
+        has_version(self.table) && self.value.as_deref().is_some_and(upgrade::has_previous_version)
     }
 
     /// Upgrades a row of the earlier version. Other rows stay as they are.
@@ -92,14 +92,14 @@ impl Row {
     /// # Errors
     /// If a row of the earlier version cannot be read.
     pub fn upgrade(self) -> Result<Row, BootError> {
-        if !self.is_former() {
+        if !self.is_previous_version() {
             return Ok(self);
         }
         let Row { table, key, value } = self;
         let value = value.unwrap_or_default();
         let upgraded = match table {
-            Table::Expiring => upgrade::revocation(&key, &value),
-            _ => upgrade::value(&value).map(|value| (key, value)),
+            Table::Expiring => upgrade::upgrade_revocation(&key, &value),
+            _ => upgrade::upgrade_value(&value).map(|value| (key, value)),
         };
         let (key, value) = upgraded.map_err(|fault| bad_row(table, fault))?;
         Ok(Row { table, key, value: Some(value) })
@@ -113,7 +113,7 @@ impl Row {
     /// # Errors
     /// If the row is not the meta row.
     pub fn mark_restored(self, made: Wall) -> Result<Row, BootError> {
-        self.edit_meta(|meta| Meta { put_back: Some(made), ..meta })
+        self.edit_meta(|meta| MetaRow { put_back: Some(made), ..meta })
     }
 
     /// Marks the meta row of a restored store whose pinned peers also come from a backup.
@@ -121,13 +121,13 @@ impl Row {
     /// # Errors
     /// If the row is not the meta row.
     pub fn with_restored_members(self) -> Result<Row, BootError> {
-        self.edit_meta(|meta| Meta { has_restored_members: true, ..meta })
+        self.edit_meta(|meta| MetaRow { has_restored_members: true, ..meta })
     }
 
-    fn edit_meta(self, edit: impl FnOnce(Meta) -> Meta) -> Result<Row, BootError> {
+    fn edit_meta(self, edit: impl FnOnce(MetaRow) -> MetaRow) -> Result<Row, BootError> {
         let Row { table, key, value } = self;
         let meta = row::read_meta(value.as_deref().unwrap_or_default()).map_err(|fault| bad_row(table, fault))?;
-        Ok(Row { table, key, value: Some(row::meta(&edit(meta))) })
+        Ok(Row { table, key, value: Some(row::encode_meta(&edit(meta))) })
     }
 }
 
@@ -138,9 +138,9 @@ fn has_version(table: Table) -> bool {
 
 impl DecodedRow {
     /// Reads a row.
-    pub fn of(Row { table, key, value }: Row) -> DecodedRow {
+    pub fn decode(Row { table, key, value }: Row) -> DecodedRow {
         let value = value.unwrap_or_default();
-        DecodedRow(match row::version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
+        DecodedRow(match row::row_version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
             Some(found) => Err(BootError::OtherStore { found, known: row::VERSION }),
             None => RowContent::read(table, key, value).map_err(|fault| bad_row(table, fault)),
         })
@@ -150,7 +150,7 @@ impl DecodedRow {
 impl RowContent {
     fn read(table: Table, key: Vec<u8>, value: Vec<u8>) -> Result<RowContent, WireFault> {
         Ok(match table {
-            Table::Cells if row::read_sealed_cell(&value).is_some() => RowContent::Encrypted(key, value),
+            Table::Cells if row::read_encrypted_cell(&value).is_some() => RowContent::Encrypted(key, value),
             Table::Cells => RowContent::Cell(row::read_cell_key(&key)?, row::read_cell_row(&value)?),
             Table::Marks => {
                 let (seq, signed) = row::read_mark(&value)?;
@@ -174,9 +174,9 @@ impl RowContent {
 
 impl RecoveredRows {
     /// Adds a row. An error in it is reported when the replica boots.
-    pub fn take(&mut self, DecodedRow(content): DecodedRow) {
+    pub fn add_row(&mut self, DecodedRow(content): DecodedRow) {
         match content {
-            Ok(RowContent::Cell(id, cell)) => self.cells.take(id, cell),
+            Ok(RowContent::Cell(id, cell)) => self.cells.add_cell(id, cell),
             Ok(RowContent::Encrypted(key, value)) => self.encrypted.push((key, value)),
             Ok(RowContent::Mark(replica, seq, signed)) => {
                 self.vector.raise(replica, seq);
@@ -208,7 +208,7 @@ impl RecoveredRows {
     }
 
     /// Notes that a damaged database was moved aside. An empty database is then a lost one, even without an import record.
-    pub fn note_damaged_copy(&mut self) {
+    pub fn record_damaged_copy(&mut self) {
         self.has_damaged_copy = true;
     }
 
@@ -222,7 +222,7 @@ impl RecoveredRows {
     pub(super) fn load(mut self, kinds: u64, verifier: &StoreVerifier) -> Result<LoadedState, BootError> {
         for (key, value) in std::mem::take(&mut self.encrypted) {
             let (id, cell) = verifier.read_cell(&key, &value)?;
-            self.cells.take(id, cell);
+            self.cells.add_cell(id, cell);
         }
         if let Some(problem) = self.problem {
             return Err(problem);
@@ -240,7 +240,7 @@ impl RecoveredRows {
         let mut purged = PurgedEntries { deleted_until, ..PurgedEntries::default() };
         for (kind, id, expiry, value) in self.entries {
             let id = EntryId::for_received(kind, id, &value, kinds & kind.bit() != 0);
-            if entries.is_expired_for_ever(expiry) {
+            if entries.is_permanently_expired(expiry) {
                 purged.entries.insert(id, (expiry, value));
             } else {
                 entries.insert(expiry, id, value);
@@ -277,14 +277,14 @@ fn bad_row(table: Table, fault: WireFault) -> BootError {
 impl FromIterator<DecodedRow> for RecoveredRows {
     fn from_iter<T: IntoIterator<Item = DecodedRow>>(rows: T) -> RecoveredRows {
         let mut recovered = RecoveredRows::default();
-        rows.into_iter().for_each(|row| recovered.take(row));
+        rows.into_iter().for_each(|row| recovered.add_row(row));
         recovered
     }
 }
 
 impl FromIterator<Row> for RecoveredRows {
     fn from_iter<T: IntoIterator<Item = Row>>(rows: T) -> RecoveredRows {
-        rows.into_iter().map(DecodedRow::of).collect()
+        rows.into_iter().map(DecodedRow::decode).collect()
     }
 }
 
@@ -340,7 +340,7 @@ impl StoreVerifier {
     }
 
     fn read_cell(&self, key: &[u8], value: &[u8]) -> Result<(CellId, Cell<Value>), BootError> {
-        let sealed = row::read_sealed_cell(value);
+        let sealed = row::read_encrypted_cell(value);
         let opened = sealed.and_then(|sealed| self.keys.open_cell(&self.crypto, key, sealed));
         let opened = opened.ok_or(WireFault("a cell cannot be decrypted with this node's identity"));
         opened.and_then(|opened| read_cell(key, &opened)).map_err(|fault| bad_row(Table::Cells, fault))
@@ -352,8 +352,8 @@ impl StoreCheck {
     ///
     /// # Errors
     /// If no replica could read the row.
-    pub fn take(&mut self, row: Row) -> Result<(), BootError> {
-        match DecodedRow::of(row).0? {
+    pub fn check_row(&mut self, row: Row) -> Result<(), BootError> {
+        match DecodedRow::decode(row).0? {
             RowContent::Cell(id, cell) => self.cells.add(&id, &cell),
             RowContent::Encrypted(key, value) => {
                 let unread = || bad_row(Table::Cells, WireFault("a cell is unexpectedly encrypted"));
@@ -369,7 +369,7 @@ impl StoreCheck {
     }
 
     /// Returns true if the rows match their own digest, so that a replica could boot from them.
-    pub fn is_sound(&self) -> bool {
+    pub fn is_consistent(&self) -> bool {
         let known = self.vector.covers(self.cells.context());
         known
             && match &self.expected {

@@ -22,7 +22,7 @@ impl Replica {
             if cause == RecoveryMark::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
                 self.record_audit_gap("lose_database");
             }
-            self.recovery.note_restored_keys(RestoredKeys::of(self.journal.head()));
+            self.recovery.record_restored_keys(RestoredKeys::from_view(self.journal.head()));
             self.journal.defer(DeferredEffect::Note(Fact::Unconfirmed { cause, is_alone }));
         }
     }
@@ -37,11 +37,11 @@ impl Replica {
     /// No peer can confirm the backup of a lone node, so restoring it implies accepting it.
     fn begin_from_backup(&mut self, backup_time: Wall, is_alone: bool) {
         // The clock of a new machine may still be wrong. The cutoffs must be kept long enough in any case.
-        let latest = self.clock.last().wall().max(backup_time).max(self.clock.wall());
+        let latest = self.clock.last_timestamp().wall().max(backup_time).max(self.clock.wall());
         if is_alone && self.recovery.mark() == Some(RecoveryMark::Restored) {
             self.accept_database(latest);
         } else if is_alone {
-            self.revoke(Revocation::Everything, latest);
+            self.apply_revocation(Revocation::Everything, latest);
         }
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
         draft.entry.written_ms = Some(backup_time.0);
@@ -98,9 +98,9 @@ impl Replica {
         self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
-        self.revoke(Revocation::Database, now);
+        self.apply_revocation(Revocation::Database, now);
         perform!(AcceptKeepsKeys, {
-            self.withdraw_signing_keys(&RestoredKeys::of(self.journal.head()));
+            self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));
             self.replace_wrapping_keys();
         });
         self.replicate_import_record();
@@ -120,7 +120,7 @@ impl Replica {
     fn withdraw_signing_keys(&mut self, keys: &RestoredKeys) {
         for kid in &keys.signing {
             if !self.journal.head().key_is_withdrawn(kid) {
-                self.write(CellId::new(status::KEYS, kid.clone()), status::denied());
+                self.write(CellId::new(status::KEYS, kid.clone()), status::denied_value());
             }
         }
     }

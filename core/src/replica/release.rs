@@ -2,17 +2,17 @@
 
 use super::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use super::{CallId, Effect, Fact, Replica, WriteId};
-use crate::crdt::{Cursor, VersionVector};
+use crate::crdt::{ArrivalCursor, VersionVector};
 use crate::fault::Reject;
 use crate::gossip::BATCHED_PUSH_DELAY;
-use crate::request::{AnyAnswer, Receipt, RequiredAcks, Unavailable, WriteConcern};
+use crate::request::{AnyResponse, Receipt, RequiredAcks, Unavailable, WriteConcern};
 
 impl Replica {
     pub(super) fn on_written(&mut self, id: WriteId) {
         for PendingWrite { id, view, triggers, deferred } in self.journal.take_durable(id) {
             self.journal.publish(id, view, self.clock.now());
             self.out.push(Effect::Publish(self.journal.durable().clone()));
-            if triggers.local || (triggers.merged && self.gossip.relays()) {
+            if triggers.local || (triggers.merged && self.gossip.must_relay()) {
                 self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
             } else if triggers.lazy {
                 self.gossip.push_within(BATCHED_PUSH_DELAY, self.clock.tick());
@@ -20,26 +20,26 @@ impl Replica {
             if triggers.upkeep {
                 self.upkeep.schedule(self.clock.tick());
             }
-            deferred.into_iter().for_each(|deferred| self.release(deferred));
+            deferred.into_iter().for_each(|deferred| self.release_effect(deferred));
         }
         self.update_readiness();
     }
 
     /// Handles a disk failure. This incarnation ends, and everything that waited is refused. No caller had been promised anything.
     pub(super) fn write_failed(&mut self, reason: &str) {
-        let Some(deferred) = self.journal.fail(reason) else { return };
+        let Some(deferred) = self.journal.record_disk_failure(reason) else { return };
         self.gossip.stats.persist_errors += 1;
         self.note(Fact::StoreFailed { reason: reason.into() });
-        deferred.into_iter().for_each(|deferred| self.refuse(deferred));
-        self.questions.take_waiting().into_iter().for_each(|waiting| self.answer_waiting(waiting));
+        deferred.into_iter().for_each(|deferred| self.fail_effect(deferred));
+        self.questions.take_waiting().into_iter().for_each(|waiting| self.respond_to_waiting(waiting));
         self.update_readiness();
     }
 
     /// Performs a deferred effect whose write is now durable.
-    pub(super) fn release(&mut self, deferred: DeferredEffect) {
+    pub(super) fn release_effect(&mut self, deferred: DeferredEffect) {
         match deferred {
             DeferredEffect::Answer { call, answer, concern, basis } => {
-                self.answer_or_wait(call, answer, concern, basis)
+                self.respond_or_wait(call, answer, concern, basis)
             }
             DeferredEffect::RoundReply { call, peer, nonce, comparison } => {
                 self.reply_round(call, peer, nonce, &comparison)
@@ -51,37 +51,37 @@ impl Replica {
     }
 
     /// Refuses something that waited for a write which can no longer become durable.
-    pub(super) fn refuse(&mut self, deferred: DeferredEffect) {
+    pub(super) fn fail_effect(&mut self, deferred: DeferredEffect) {
         let reason = self.journal.failure().cloned().unwrap_or_else(|| "the database failed".into());
         match deferred {
             DeferredEffect::Answer { call, .. } => {
-                self.answer(call, Err(Unavailable::Down(reason)), Receipt::default())
+                self.send_response(call, Err(Unavailable::Down(reason)), Receipt::default())
             }
             DeferredEffect::RoundReply { call, .. } => {
                 self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
             }
             DeferredEffect::RoundEnd { peer, .. } => {
                 let config = self.journal.durable().config.clone();
-                self.gossip.failed(peer, &config.gossip, self.clock.tick());
+                self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
             }
             DeferredEffect::Note(_) | DeferredEffect::ExpulsionNotice(_) => {}
         }
     }
 
-    pub(super) fn answer(&mut self, call: CallId, answer: Result<AnyAnswer, Unavailable>, receipt: Receipt) {
+    pub(super) fn send_response(&mut self, call: CallId, answer: Result<AnyResponse, Unavailable>, receipt: Receipt) {
         self.out.push(Effect::Answer { call, answer, receipt });
     }
 
     /// Sends a response that is durable here, or defers it until its write concern is met. For a read-only response,
     /// peers must store all of the state that it was decided on.
-    fn answer_or_wait(
+    fn respond_or_wait(
         &mut self,
         call: CallId,
         answer: Continuation,
         concern: Option<WriteConcern>,
         basis: ChangeScope,
     ) {
-        let (changed, last_cutoff) = (basis.changed(), basis.last_cutoff);
+        let (changed, last_cutoff) = (basis.has_changes(), basis.last_cutoff);
         let peers = self.gossip.peers.len();
         let wanted = concern.map_or(0, |concern| self.required_acks(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
@@ -100,24 +100,24 @@ impl Replica {
             false if basis.cells => vector.raise(own, view.cells.vector().get(own)),
             false => {}
         }
-        let arrivals = if all || basis.entries { view.entries.arrivals_end() } else { Cursor(0) };
+        let arrivals = if all || basis.entries { view.entries.arrivals_end() } else { ArrivalCursor(0) };
         let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
         let needs_peer_entries = matches!(answer, Continuation::Decide(_));
         // A quorum for a sign-in does not wait for the entries of earlier changes.
-        let audit = if needs_peer_entries { 0 } else { view.recent_audit.last() };
+        let audit = if needs_peer_entries { 0 } else { view.recent_audit.last_number() };
         let needed = AckRequirement { vector, arrivals, record, audit, needs_peer_entries };
-        self.questions.wait(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
-        self.answer_satisfied();
+        self.questions.defer_response(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
+        self.respond_to_satisfied();
     }
 
     /// Sends the responses whose write concern is met or has timed out.
-    pub(super) fn answer_satisfied(&mut self) {
+    pub(super) fn respond_to_satisfied(&mut self) {
         let done = self.questions.take_satisfied(&self.gossip, self.clock.tick());
-        done.into_iter().for_each(|waiting| self.answer_waiting(waiting));
+        done.into_iter().for_each(|waiting| self.respond_to_waiting(waiting));
     }
 
-    fn answer_waiting(&mut self, waiting: WaitingCaller) {
+    fn respond_to_waiting(&mut self, waiting: WaitingCaller) {
         let WaitingCaller { call, answer, last_cutoff, wanted, changed, needed, .. } = waiting;
         let held_by = needed.acked_peers(&self.gossip);
         let concern_met = held_by.len() >= wanted;
@@ -134,7 +134,7 @@ impl Replica {
 
     fn run_continuation(&mut self, call: CallId, next: Continuation, receipt: Receipt) {
         match next {
-            Continuation::Answer(answer) => self.answer(call, Ok(answer), receipt),
+            Continuation::Answer(answer) => self.send_response(call, Ok(answer), receipt),
             Continuation::Decide(pending) => self.decide_settled(call, *pending, receipt.concern_met),
         }
     }

@@ -9,10 +9,10 @@ use super::parts::{ChangeScope, Continuation, DeferredEffect, PullResult};
 use super::{CallId, Effect, Fact, Replica};
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::login::CredentialNotice;
-use crate::login::exposure::{Channel, end_acceptances};
+use crate::login::exposure::{CredentialChannel, end_acceptances};
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{
-    Actor, AnyAnswer, AnyQuestion, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
+    Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern,
 };
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
@@ -35,7 +35,7 @@ const ONLY_RESTRICTIONS: &str = "this node's data may be outdated, so it accepts
 
 /// A request that has not been decided yet.
 #[derive(Debug)]
-pub(super) struct OpenQuestion {
+pub(super) struct UndecidedRequest {
     pub actor: Actor,
     pub question: Box<dyn AnyQuestion>,
     pub concern: Option<WriteConcern>,
@@ -44,7 +44,7 @@ pub(super) struct OpenQuestion {
 }
 
 impl Replica {
-    pub(super) fn ask(
+    pub(super) fn handle_call(
         &mut self,
         call: CallId,
         actor: Actor,
@@ -52,15 +52,16 @@ impl Replica {
         concern: Option<WriteConcern>,
     ) {
         match self.journal.is_full() || self.questions.is_full() {
-            true => self.answer(call, Err(Unavailable::Busy), Default::default()),
-            false => {
-                self.decide(call, OpenQuestion { actor, question, concern, known: WorkResults::default(), delays: 0 })
-            }
+            true => self.send_response(call, Err(Unavailable::Busy), Default::default()),
+            false => self.decide_request(
+                call,
+                UndecidedRequest { actor, question, concern, known: WorkResults::default(), delays: 0 },
+            ),
         }
     }
 
     /// Checks that this node may make these changes now.
-    fn check_writable(&self, pending: &OpenQuestion, changes: &[Change]) -> Result<(), Unavailable> {
+    fn check_writable(&self, pending: &UndecidedRequest, changes: &[Change]) -> Result<(), Unavailable> {
         let has_timestamp = |change: &Change| {
             !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_) | Change::Audit)
         };
@@ -69,7 +70,7 @@ impl Replica {
             false => WriteKind::Recovery,
         };
         if !changes.is_empty() && !self.journal.durable().may(Activity::Write(kind)) {
-            return Err(self.unavailable());
+            return Err(self.unavailable_error());
         }
         match kind == WriteKind::Recovery || self.clock.allows_writes(&self.gossip) {
             true => Ok(()),
@@ -78,7 +79,7 @@ impl Replica {
     }
 
     /// The error for a request that the node's condition forbids.
-    fn unavailable(&self) -> Unavailable {
+    fn unavailable_error(&self) -> Unavailable {
         Unavailable::Down(match self.journal.failure() {
             Some(reason) => reason.clone(),
             None if self.clock.is_doubtful() => {
@@ -89,13 +90,17 @@ impl Replica {
         })
     }
 
-    /// Decides a question on the newest state, or starts what it has to wait for.
-    pub(super) fn decide(&mut self, call: CallId, mut pending: OpenQuestion) {
+    /// Decides a request on the newest state, or starts the work that it must wait for.
+    pub(super) fn decide_request(&mut self, call: CallId, mut pending: UndecidedRequest) {
         // Only the operator's authority does not depend on the replicated state.
         if pending.actor != Actor::Operator && !self.journal.durable().may(Activity::Validate) {
-            return self.answer(call, Err(Unavailable::Down("this node is not ready".into())), Default::default());
+            return self.send_response(
+                call,
+                Err(Unavailable::Down("this node is not ready".into())),
+                Default::default(),
+            );
         }
-        let state = self.newest();
+        let state = self.newest_view();
         let context = Context { state: &state, known: &pending.known, now: self.clock.now(), crypto: &self.crypto };
         let outcome = pending.question.decide_any(&context);
         pending.delays += 1;
@@ -103,7 +108,7 @@ impl Replica {
         let max_delays = if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_CALLS } else { MAX_DELAYS };
         match outcome {
             Outcome::Done { answer, mut changes } => {
-                Channel::Session.record(&state, &mut changes);
+                CredentialChannel::Session.record_exposure(&state, &mut changes);
                 end_acceptances(&state, &mut changes);
                 self.apply_and_respond(call, &pending, answer, changes);
             }
@@ -117,7 +122,7 @@ impl Replica {
                 self.apply_and_respond(call, &pending, answer, Vec::new());
             }
             Outcome::Missing(..) | Outcome::Work(_) if pending.delays > max_delays => {
-                self.answer(call, Err(Unavailable::Busy), Default::default());
+                self.send_response(call, Err(Unavailable::Busy), Default::default());
             }
             Outcome::Missing(wanted, _) => self.look_up(call, wanted, pending),
             Outcome::Work(Work::Settle(changes)) => self.commit_to_majority(call, pending, changes),
@@ -131,7 +136,7 @@ impl Replica {
 
     /// The newest state: the durable view with the cells and entries that are still being written. Keys and readiness are those of the
     /// durable view, since new keys may not be durable yet. After a disk failure this is the durable view alone.
-    pub(super) fn newest(&self) -> View {
+    pub(super) fn newest_view(&self) -> View {
         let durable = View::clone(self.journal.durable());
         if self.journal.has_failed() {
             return durable;
@@ -148,10 +153,10 @@ impl Replica {
         };
         match outcome {
             Some(result) => {
-                pending.known.learn(result);
-                self.decide(call, pending);
+                pending.known.record_result(result);
+                self.decide_request(call, pending);
             }
-            None => self.answer(call, Err(Unavailable::Busy), Default::default()),
+            None => self.send_response(call, Err(Unavailable::Busy), Default::default()),
         }
     }
 
@@ -159,47 +164,53 @@ impl Replica {
     pub(super) fn on_lookup_done(
         &mut self,
         call: CallId,
-        mut pending: OpenQuestion,
+        mut pending: UndecidedRequest,
         wanted: MissingData,
         found: PullResult,
     ) {
         match found {
-            PullResult::Newer => self.decide(call, pending),
+            PullResult::Newer => self.decide_request(call, pending),
             PullResult::Inconclusive if trigger(Mutant::UnheardIsNo, wanted.quorum != LookupQuorum::None) => {
-                self.answer(call, Err(Unavailable::Unheard), Default::default());
+                self.send_response(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::NotFound | PullResult::Inconclusive => {
                 pending.known.record_not_found(wanted);
-                self.decide(call, pending);
+                self.decide_request(call, pending);
             }
         }
     }
 
     /// Applies changes that a majority must store before the request is decided again.
-    fn commit_to_majority(&mut self, call: CallId, pending: OpenQuestion, changes: Vec<Change>) {
+    fn commit_to_majority(&mut self, call: CallId, pending: UndecidedRequest, changes: Vec<Change>) {
         if let Err(error) = self.check_writable(&pending, &changes) {
-            return self.answer(call, Err(error), Default::default());
+            return self.send_response(call, Err(error), Default::default());
         }
         let (mut basis, draft) = (ChangeScope::default(), self.draft_audit(&pending, &changes));
-        let notices = CredentialNotice::all_for(&changes, self.journal.head());
+        let notices = CredentialNotice::from_changes(&changes, self.journal.head());
         changes.into_iter().for_each(|change| self.apply_change(change, &mut basis));
-        self.notify(notices);
+        self.report_notices(notices);
         self.audit_change(&pending, &basis, draft);
         let answer = Continuation::Decide(Box::new(pending));
         self.journal.defer(DeferredEffect::Answer { call, answer, concern: Some(MAJORITY_CONCERN), basis });
     }
 
     /// Decides a request again after its preliminary changes. `is_settled` is true if a majority has stored them.
-    pub(super) fn decide_settled(&mut self, call: CallId, mut pending: OpenQuestion, is_settled: bool) {
-        pending.known.learn(WorkResult::Settled(is_settled));
-        self.decide(call, pending);
+    pub(super) fn decide_settled(&mut self, call: CallId, mut pending: UndecidedRequest, is_settled: bool) {
+        pending.known.record_result(WorkResult::Settled(is_settled));
+        self.decide_request(call, pending);
     }
 
     /// Applies a request's changes and defers its response until they are durable. A read-only response also waits if
     /// it depends on data that is still being written.
-    fn apply_and_respond(&mut self, call: CallId, pending: &OpenQuestion, answer: AnyAnswer, changes: Vec<Change>) {
+    fn apply_and_respond(
+        &mut self,
+        call: CallId,
+        pending: &UndecidedRequest,
+        answer: AnyResponse,
+        changes: Vec<Change>,
+    ) {
         if let Err(error) = self.check_writable(pending, &changes) {
-            return self.answer(call, Err(error), Default::default());
+            return self.send_response(call, Err(error), Default::default());
         }
         // The response waits for reachable peers to store the end of the grant. An attacker with a stolen code or
         // token thus learns of the revocation only when those peers reject it too.
@@ -209,27 +220,27 @@ impl Replica {
         let draft = self.draft_audit(pending, &changes);
         // Spending a single-use factor is part of a sign-in, which has its own audit entry.
         let is_audited = !changes.iter().all(Change::spends_factor);
-        let notices = CredentialNotice::all_for(&changes, self.journal.head());
+        let notices = CredentialNotice::from_changes(&changes, self.journal.head());
         for change in changes {
             self.apply_change(change, &mut basis);
         }
-        self.notify(notices);
-        if basis.changed() && self.recovery.awaited_since().is_some() {
+        self.report_notices(notices);
+        if basis.has_changes() && self.recovery.awaited_since().is_some() {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }
         if is_audited {
             self.audit_change(pending, &basis, draft);
         }
-        let is_read = !basis.changed();
-        let held = DeferredEffect::Answer { call, answer: Continuation::Answer(answer), concern, basis };
-        mutate!(ReadsDoNotWait, self.journal.defer(held), {
-            if is_read { self.release(held) } else { self.journal.defer(held) }
+        let is_read = !basis.has_changes();
+        let deferred = DeferredEffect::Answer { call, answer: Continuation::Answer(answer), concern, basis };
+        mutate!(ReadsDoNotWait, self.journal.defer(deferred), {
+            if is_read { self.release_effect(deferred) } else { self.journal.defer(deferred) }
         })
     }
 
     /// Adds an audit entry for a caller's change, and logs the change once it is durable.
-    fn audit_change(&mut self, pending: &OpenQuestion, basis: &ChangeScope, draft: AuditDraft) {
-        if !basis.changed() {
+    fn audit_change(&mut self, pending: &UndecidedRequest, basis: &ChangeScope, draft: AuditDraft) {
+        if !basis.has_changes() {
             return;
         }
         let (request, subject) = (draft.action, draft.entry.subject.clone());
@@ -290,12 +301,12 @@ impl Replica {
             Change::Pin(peer) => {
                 self.gossip.add_peer(peer.node, &peer.address, self.clock.tick());
                 self.journal.put_pinned(peer);
-                self.journal.touch_roster(); // The peer's admission is stored with its pin.
+                self.journal.mark_roster_dirty(); // The peer's admission is stored with its pin.
                 basis.local = true;
             }
             Change::Say(word, node, invitation) => basis.entries |= self.sign_statement(word, node, invitation),
             Change::Tell(statement) => basis.entries |= self.add_statement(&statement),
-            Change::Invite(id) => basis.entries |= self.invite(id),
+            Change::Invite(id) => basis.entries |= self.sign_invitation(id),
             Change::RotateSigningKey => basis.record |= self.rotate_signing_keys(),
         }
     }

@@ -28,7 +28,7 @@ impl Replica {
             kinds: EntryKind::STATEMENT.bit(),
             arrivals: arrivals.take(MAX_ARRIVALS_PER_FRAME).collect(),
             epochs: Some(entries.epoch_digests(is_statement)),
-            purge_mark: entries.mark(),
+            purge_mark: entries.purge_mark(),
             is_membership_only: true,
             answers,
             ..Message::default()
@@ -37,7 +37,7 @@ impl Replica {
 
     /// Handles a request while either side verifies its members. An ordinary round is refused, so that its sender does
     /// not count its changes as replicated.
-    pub(super) fn answer_with_membership(&mut self, call: CallId, from: NodeId, nonce: Nonce, message: Message) {
+    pub(super) fn reply_with_membership(&mut self, call: CallId, from: NodeId, nonce: Nonce, message: Message) {
         let reply = message.is_membership_only.then(|| self.membership_message(Some(nonce)));
         let frame = reply.and_then(|reply| self.seal_message(from, Purpose::SyncReply, &reply));
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::Unavailable) });
@@ -46,7 +46,7 @@ impl Replica {
         // The peer is running, and random selection may take many rounds to reach it.
         if is_refused && self.unanswered_peers().any(|peer| peer == from) {
             let now = self.clock.tick();
-            self.gossip.peers.entry(from).and_modify(|peer| peer.ask_soon(false, now));
+            self.gossip.peers.entry(from).and_modify(|peer| peer.schedule_urgent_round(false, now));
         }
     }
 
@@ -62,10 +62,10 @@ impl Replica {
         let is_equal =
             |epochs: Vec<_>| entries.differing_epochs(&epochs, message.purge_mark, is_statement).is_empty();
         if is_whole_list || message.epochs.is_some_and(is_equal) {
-            self.recovery.note_statements_of(from);
+            self.recovery.record_statements_from(from);
         }
         if let Some(peer) = self.gossip.peers.get_mut(&from).filter(|_| self.recovery.is_verifying_members()) {
-            peer.note_contact(self.clock.tick());
+            peer.record_contact(self.clock.tick());
             self.upkeep.schedule(self.clock.tick());
         }
     }
@@ -84,7 +84,7 @@ impl Replica {
         let is_durable = || self.journal.durable().pinned.keys().eq(self.journal.head().pinned.keys());
         if self.recovery.is_verifying_members() && self.unanswered_peers().next().is_none() && is_durable() {
             self.recovery.trust_members();
-            self.journal.touch_meta();
+            self.journal.mark_meta_dirty();
             self.gossip.peers.values_mut().for_each(|peer| peer.urgent = true);
         }
     }

@@ -1,4 +1,5 @@
-//! Writes cutoffs, and the revocations that the replica makes without a request.
+//! Writes cutoffs (which revoke all of a subject's sessions and tokens), and performs the revocations that the
+//! replica initiates itself.
 
 use super::Replica;
 use super::parts::ChangeScope;
@@ -10,7 +11,7 @@ use crate::time::Wall;
 
 impl Replica {
     /// Makes a revocation. Its cutoffs are kept for their full time after `from`.
-    pub(super) fn revoke(&mut self, revocation: Revocation<'_>, from: Wall) {
+    pub(super) fn apply_revocation(&mut self, revocation: Revocation<'_>, from: Wall) {
         for change in Change::revoke(revocation, self.journal.head()) {
             match change {
                 Change::CutOff(entry) => _ = self.cut_off(entry, from.after(CUTOFF_TTL)),
@@ -23,7 +24,7 @@ impl Replica {
     /// an hour, before cutoffs are purged.
     pub(super) fn sweep_credentials(&mut self) {
         if !self.journal.has_failed() && !self.clock.is_doubtful() && self.upkeep.may_sweep(self.clock.wall()) {
-            self.revoke(Revocation::Unmarked, self.clock.wall());
+            self.apply_revocation(Revocation::Unmarked, self.clock.wall());
         }
     }
 
@@ -44,6 +45,6 @@ impl Replica {
     fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> Option<u64> {
         let known = self.journal.head().entries.get(&entry).and_then(CutoffVector::read).unwrap_or_default();
         let number = self.clock.stamp().0.max(known.0.get(author).saturating_add(1));
-        self.journal.add_entry(expiry, entry, CutoffVector::one(author, number).write(), true).then_some(number)
+        self.journal.add_entry(expiry, entry, CutoffVector::singleton(author, number).write(), true).then_some(number)
     }
 }

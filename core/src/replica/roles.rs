@@ -7,7 +7,7 @@ use crate::state::RoleGroups;
 impl Replica {
     pub(super) fn maintain_role_groups(&mut self) {
         let view = self.journal.head();
-        let due = view.role_groups_to_store().filter(|_| view.is_caught_up && view.unconfirmed().is_none());
+        let due = view.role_groups_to_store().filter(|_| view.is_caught_up && view.own_recovery_mark().is_none());
         if self.journal.own_record().is_some_and(|own| own.role_groups != view.role_groups_to_announce()) {
             self.journal.rewrite_record(0);
         }

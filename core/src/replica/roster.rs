@@ -67,7 +67,7 @@ pub fn cluster_key(
     let stored = read(statements);
     if let Some((key, statement)) = configured {
         let is_known = stored.is_empty() || stored.iter().any(|one| one.author == *key && one.is_signed(crypto, key));
-        return match is_known || Roster::of(*key, &read(statement), crypto).is_member(own) {
+        return match is_known || Roster::from_statements(*key, &read(statement), crypto).is_member(own) {
             true => Ok(Some(*key)),
             false => Err(ClusterKeyError::Foreign),
         };
@@ -119,7 +119,7 @@ impl Replica {
         let stored = self.members.take_statements();
         for statement in stored.iter().filter_map(|bytes| Statement::from_bytes(bytes)) {
             if statement.author != key && statement.is_signed(&self.crypto, &key) {
-                self.members.note_admission(statement.entry().0.id);
+                self.members.record_admission(statement.entry().0.id);
             }
         }
         for statement in statements.iter().chain(&stored).filter_map(|bytes| Statement::from_bytes(bytes)) {
@@ -139,7 +139,7 @@ impl Replica {
         invitation: Option<[u8; 16]>,
     ) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
-        let made = self.clock.wall().max(self.journal.head().roster.since());
+        let made = self.clock.wall().max(self.journal.head().roster.last_reset());
         let statement = Statement::sign(self.keys.signer(), key, (kind, subject), invitation, made);
         self.add_statement(&statement)
     }
@@ -151,7 +151,7 @@ impl Replica {
     }
 
     /// Signs an invitation for the owner of the key with this id.
-    pub(super) fn invite(&mut self, id: [u8; 16]) -> bool {
+    pub(super) fn sign_invitation(&mut self, id: [u8; 16]) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
         let said = (StatementKind::Invites, NodeId(id));
         let statement = Statement::sign(self.keys.signer(), key, said, None, self.clock.wall());
@@ -167,12 +167,18 @@ impl Replica {
     /// Keeps the statements of the cluster key among the pinned peers too, because these survive the loss of the database. So an expelled
     /// node stays excluded.
     fn store_key_statements(&mut self, before: &Roster, after: &Roster) {
-        for (id, _) in before.by_key().filter(|(id, _)| !after.has(*id)) {
-            self.journal.put(Table::Pinned, row::statement_key(id), None);
+        for (id, _) in before.cluster_key_statements().filter(|(id, _)| !after.has_statement(*id)) {
+            self.journal.put_row(Table::Pinned, row::statement_key(id), None);
         }
-        let added = after.by_key().filter(|(id, _)| trigger(Mutant::ExpulsionForgotten, !before.has(*id)));
+        let added = after
+            .cluster_key_statements()
+            .filter(|(id, _)| trigger(Mutant::ExpulsionForgotten, !before.has_statement(*id)));
         for (id, statement) in added {
-            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&statement.to_bytes())));
+            self.journal.put_row(
+                Table::Pinned,
+                row::statement_key(id),
+                Some(row::encode_statement(&statement.to_bytes())),
+            );
         }
     }
 
@@ -182,17 +188,21 @@ impl Replica {
         mutate!(ExpulsionForgotten, { return });
         let (own, roster) = (self.keys.node(), self.journal.head().roster.clone());
         let pinned = self.journal.head().pinned.clone();
-        let mut admissions = roster.admissions(|node| node == own || pinned.contains_key(&node));
+        let mut admissions = roster.admission_chains(|node| node == own || pinned.contains_key(&node));
         for id in self.members.take_stale_admissions(|id| admissions.contains_key(id)) {
-            self.journal.put(Table::Pinned, row::statement_key(id), None);
+            self.journal.put_row(Table::Pinned, row::statement_key(id), None);
         }
-        admissions.retain(|id, _| self.members.note_admission(*id));
+        admissions.retain(|id, _| self.members.record_admission(*id));
         if admissions.is_empty() {
             return;
         }
         // Each chain starts at a statement of the cluster key, which is not stored yet if it arrived before the key was known.
-        for (id, statement) in admissions.into_iter().chain(roster.by_key()) {
-            self.journal.put(Table::Pinned, row::statement_key(id), Some(row::statement(&statement.to_bytes())));
+        for (id, statement) in admissions.into_iter().chain(roster.cluster_key_statements()) {
+            self.journal.put_row(
+                Table::Pinned,
+                row::statement_key(id),
+                Some(row::encode_statement(&statement.to_bytes())),
+            );
         }
     }
 
@@ -222,7 +232,7 @@ impl Replica {
         }
         self.journal.set_roster(Arc::new(after));
         gone.into_iter().for_each(|node| self.remove_peer(node));
-        self.journal.touch_keys(); // Whose keys count has changed.
+        self.journal.mark_keys_dirty(); // Whose keys count has changed.
         self.pin_members();
         self.store_admissions();
         self.update_readiness();
@@ -258,12 +268,12 @@ impl Replica {
             return;
         }
         let roster = self.journal.head().roster.clone();
-        for node in roster.asked_to_take_over(own) {
+        for node in roster.requested_takeovers(own) {
             let invitation = roster.invitation_of(node);
             self.sign_statement(StatementKind::Admit, node, invitation);
         }
         let latest = self.clock.wall().after(RENEWAL_MARGIN);
-        let counts = |id: &EntryId| roster.has(id.id);
+        let counts = |id: &EntryId| roster.has_statement(id.id);
         let expiring = self.journal.head().entries.range(all_statements());
         let expiring = expiring.filter(|(id, expiry)| *expiry < latest && counts(id));
         let expiring: Vec<EntryId> = expiring.map(|(id, _)| *id).collect();

@@ -13,7 +13,7 @@ impl Replica {
         for peer in self.gossip.peers.values() {
             let mut counted = peer.stats.clone();
             counted.lag_ops = peer.lag(view);
-            counted.failures_unheard = peer.failures_unheard();
+            counted.failures_unheard = peer.failures_since_contact();
             if peer.is_equal(view, self.journal.record_digest()) {
                 counted.state = Some(stats.state);
             }

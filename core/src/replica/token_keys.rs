@@ -12,7 +12,7 @@ use crate::keys::thumbprint;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
 
 /// The keys that verify tokens on this view; `None` if the view already has exactly these keys.
-pub(super) fn rebuild(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
+pub(super) fn rebuild_token_keys(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
     let mut union: Vec<Arc<TokenKey>> = Vec::with_capacity(view.token_keys.len() + 1);
     let may_sign = |record: &&Arc<NodeRecord>| admission::may_sign_tokens(view, record);
     let former = view.former.values().filter(may_sign).flat_map(|record| {

@@ -75,7 +75,7 @@ impl Replica {
 
     /// Updates the list of usable wrapping keys: those that the state names and this node has, newest first.
     pub(super) fn refresh_wrapping(&mut self) {
-        let usable = self.wrapping.refresh(self.journal.head());
+        let usable = self.wrapping.refresh_keys(self.journal.head());
         self.journal.set_wrapping_keys(usable);
         self.choose_sealing();
     }
@@ -83,7 +83,7 @@ impl Replica {
     /// Chooses the key that encrypts new cookies.
     pub(super) fn choose_sealing(&mut self) {
         let sealing = encryption_key_index(&self.context());
-        self.journal.choose_sealing(sealing);
+        self.journal.choose_sealing_key(sealing);
     }
 
     /// Maintenance: fetches missing keys, and retires those that no cookie can need any more.
@@ -116,21 +116,21 @@ impl Replica {
         if ids.is_empty() {
             return;
         }
-        for node in self.gossip.ask_now(usize::MAX) {
+        for node in self.gossip.select_peers_to_query(usize::MAX) {
             let Some(record) = self.journal.head().nodes.get(&node) else { continue };
             let (mut available, others): (Vec<_>, Vec<_>) =
                 ids.into_iter().partition(|id| record.wrapping.contains(id));
             ids = others;
             ids.extend(available.split_off(available.len().min(MAX_WRAPPING_KEYS)));
             if !available.is_empty() {
-                self.ask_for_wrapping_keys(node, available);
+                self.request_wrapping_keys(node, available);
             }
         }
     }
 
-    fn ask_for_wrapping_keys(&mut self, node: NodeId, ids: Vec<WrappingKeyId>) {
+    fn request_wrapping_keys(&mut self, node: NodeId, ids: Vec<WrappingKeyId>) {
         let now = self.clock.tick();
-        let question = self.seal(node, Purpose::WrappingKey, message::encode_wrapping_question(&ids));
+        let question = self.seal_frame(node, Purpose::WrappingKey, message::encode_wrapping_key_request(&ids));
         let (Some((frame, _)), Some(to)) = (question, self.destination(node)) else {
             return;
         };
@@ -143,11 +143,11 @@ impl Replica {
     /// Answers a peer's request with the keys that this node has, encrypted to the peer's KEM key.
     pub(super) fn on_wrapping_key_request(&mut self, call: CallId, from: NodeId, packet: &Packet) {
         let refuse = |reason| RejectedFrame { from: Some(from), reason, proven: Some(packet.nonce) };
-        let mut ids = match message::decode_wrapping_question(&packet.body) {
+        let mut ids = match message::decode_wrapping_key_request(&packet.body) {
             Ok(ids) => ids,
             Err(reason) => return self.refuse_frame(call, &refuse(reason)),
         };
-        let allowed = self.wrapping.allow(from, ids.len(), self.clock.tick());
+        let allowed = self.wrapping.allowed_key_count(from, ids.len(), self.clock.tick());
         if allowed == 0 {
             return self.refuse_frame(call, &refuse(Reject::Busy));
         }
@@ -155,7 +155,7 @@ impl Replica {
         let durable = self.journal.durable().clone();
         let available: Vec<_> =
             ids.iter().filter_map(|id| durable.wrapping.get(*id)).map(|key| &key.secret).collect();
-        let frame = self.seal(from, Purpose::WrappingKey, message::encode_wrapping_answer(&available));
+        let frame = self.seal_frame(from, Purpose::WrappingKey, message::encode_wrapping_key_response(&available));
         let frame = frame.map(|(frame, _)| frame);
         self.out.push(Effect::Reply { call, outcome: frame.ok_or(Reject::NotAdmitted) });
     }
@@ -177,13 +177,13 @@ impl Replica {
                 return self.count_reject(&rejected);
             }
         };
-        for secret in message::decode_wrapping_answer(&opened.packet.body).unwrap_or_default() {
+        for secret in message::decode_wrapping_key_response(&opened.packet.body).unwrap_or_default() {
             let id = wrapping_key_id(&secret);
-            if let Some(asked) = ids.iter().position(|asked| *asked == id) {
-                ids.swap_remove(asked);
+            if let Some(requested) = ids.iter().position(|requested| *requested == id) {
+                ids.swap_remove(requested);
                 self.store_wrapping_key(id, secret, "fetched");
-                self.wrapping.note_fetched(self.clock.tick());
-                self.questions.note_wrapping_key(id);
+                self.wrapping.record_fetch(self.clock.tick());
+                self.questions.record_wrapping_key(id);
             }
         }
         self.wrapping_fetch_failed(&ids);
@@ -198,7 +198,7 @@ impl Replica {
     /// Records that no peer delivered these keys.
     fn wrapping_fetch_failed(&mut self, ids: &[WrappingKeyId]) {
         self.gossip.stats.wrapping_key_pull_errors += ids.len() as u64;
-        ids.iter().for_each(|id| self.questions.note_wrapping_key(*id));
+        ids.iter().for_each(|id| self.questions.record_wrapping_key(*id));
     }
 
     /// Removes the keys that nothing needs any more, and their names.

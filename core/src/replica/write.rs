@@ -9,7 +9,7 @@ use super::parts::{CloseOutcome, DeferredEffect};
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::state::{CellId, Value};
-use crate::wire::row::Meta;
+use crate::wire::row::MetaRow;
 
 /// A deletion marker stays at least this long, for a member that has just joined through another node.
 const MARKER_TTL: Duration = Duration::from_secs(3600);
@@ -54,7 +54,7 @@ impl Replica {
         let is_received = |peer: &Peer| {
             peer.node > view.identity.node && peer.vector().is_some_and(|it| view.cells.vector().covers(it))
         };
-        if view.marked_cells().next().is_none()
+        if view.deletion_marker_cells().next().is_none()
             || !view.readiness.is_ready()
             || !self.gossip.peers.values().all(is_received)
         {
@@ -62,9 +62,9 @@ impl Replica {
         }
         let (acknowledged, before) = (self.stable_vector().unwrap_or_default(), self.clock.wall().before(MARKER_TTL));
         let due = view
-            .marked_cells()
+            .deletion_marker_cells()
             .take(PURGE_BATCH)
-            .filter(|(_, cell)| cell.touched().wall() < before && cell.is_covered_by(&acknowledged));
+            .filter(|(_, cell)| cell.last_modified().wall() < before && cell.is_covered_by(&acknowledged));
         for key in Vec::from_iter(due.map(|(key, _)| key.clone())) {
             self.journal.remove(key, self.clock.stamp());
         }
@@ -87,19 +87,19 @@ impl Replica {
         while let Some(rewrite) = self.journal.take_rewrite() {
             self.sign_record(rewrite);
         }
-        let local = Meta {
-            clock: self.clock.last(),
+        let local = MetaRow {
+            clock: self.clock.last_timestamp(),
             active_at: self.active_at(),
             is_clock_unverified: self.clock.is_unverified(&self.gossip),
             has_restored_members: self.recovery.is_verifying_members(),
-            ..Meta::default()
+            ..MetaRow::default()
         };
         let draft = match self.journal.close(local) {
             CloseOutcome::Unchanged(deferred) => {
-                return deferred.into_iter().for_each(|deferred| self.release(deferred));
+                return deferred.into_iter().for_each(|deferred| self.release_effect(deferred));
             }
             CloseOutcome::Refused(deferred) => {
-                return deferred.into_iter().for_each(|deferred| self.refuse(deferred));
+                return deferred.into_iter().for_each(|deferred| self.fail_effect(deferred));
             }
             CloseOutcome::Draft(draft) => draft,
         };

@@ -140,7 +140,7 @@ impl Change {
     }
 
     /// Removes the members and aliases that other nodes added while former groups with these keys were being deleted.
-    pub(crate) fn clear_former_groups(state: &View, keys: &[&str]) -> Vec<Change> {
+    pub(crate) fn clear_previous_groups(state: &View, keys: &[&str]) -> Vec<Change> {
         let aliases = keys.iter().flat_map(|key| state.alias_cells(Namespace::Groups, key)).map(Change::Remove);
         mutate!(FormerMembersReturn, { return aliases.collect() });
         let members = state.memberships_in(keys);
@@ -149,12 +149,12 @@ impl Change {
 
     /// Denies a user, a client or a key. The denial wins over concurrent changes on other nodes.
     pub fn deny(denials: Collection, id: &str) -> Change {
-        Change::Put(CellId::new(denials, id), status::denied())
+        Change::Put(CellId::new(denials, id), status::denied_value())
     }
 
     /// Lifts a denial that this node has received.
     pub fn reinstate(denials: Collection, id: &str) -> Change {
-        Change::Put(CellId::new(denials, id), status::reinstated())
+        Change::Put(CellId::new(denials, id), status::reinstated_value())
     }
 
     /// Whether this change ends a grant, with all its tokens.

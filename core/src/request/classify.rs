@@ -7,8 +7,8 @@ use crate::state::{
     Value, View, status,
 };
 
-/// The collections in which [`status::denied`] revokes something.
-const DENIALS: &[Collection] = &[
+/// The collections in which [`status::denied_value`] revokes something.
+const DENIAL_COLLECTIONS: &[Collection] = &[
     status::API_TOKENS,
     status::CLIENTS,
     status::INVITATIONS,
@@ -18,7 +18,7 @@ const DENIALS: &[Collection] = &[
 ];
 
 /// The collections whose members grant access until they are removed.
-const GRANTS: &[Collection] = &[
+const GRANT_COLLECTIONS: &[Collection] = &[
     AppPassword::COLLECTION,
     Consent::COLLECTION,
     ExchangeRule::COLLECTION,
@@ -36,8 +36,8 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
     let redundant: Vec<_> = deleted.map(|cell| CutoffSubject::Client(&cell.id).entry()).collect();
     let is_inviting = changes.iter().any(|change| matches!(change, Change::Invite(_)));
     changes.iter().any(|change| match change {
-        Change::Put(cell, value) => restricts(cell, value, before),
-        Change::Remove(cell) => GRANTS.contains(&cell.collection),
+        Change::Put(cell, value) => restricts_access(cell, value, before),
+        Change::Remove(cell) => GRANT_COLLECTIONS.contains(&cell.collection),
         Change::Void { entry, .. } => [EntryKind::TOKEN, EntryKind::SESSION].contains(&entry.kind),
         // Unless a node invitation is being created, only a revocation writes its entries.
         Change::Enter { entry, .. } => change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting),
@@ -54,7 +54,7 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
     })
 }
 
-fn restricts(cell: &CellId, value: &Value, before: &View) -> bool {
+fn restricts_access(cell: &CellId, value: &Value, before: &View) -> bool {
     let app_exists = || before.get::<Client>(&cell.id).is_some();
     match cell.collection {
         AppDenial::COLLECTION | status::APP_PASSWORDS => true,
@@ -63,7 +63,7 @@ fn restricts(cell: &CellId, value: &Value, before: &View) -> bool {
             let old = before.get::<AppRule>(&cell.id).cloned().unwrap_or_default();
             app_exists() && value.read::<AppRule>().is_none_or(|new| is_stricter(new, &old))
         }
-        collection => DENIALS.contains(&collection) && *value == status::denied(),
+        collection => DENIAL_COLLECTIONS.contains(&collection) && *value == status::denied_value(),
     }
 }
 

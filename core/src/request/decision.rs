@@ -117,7 +117,7 @@ impl<E> EarlyExit<E> {
     }
 
     /// Converts this into an [`Outcome`], using `answer` to build a response from the error.
-    pub fn outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> {
+    pub fn into_outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> {
         match self {
             EarlyExit::Refused(fault) => Outcome::answer(answer(fault)),
             EarlyExit::Punished(fault, changes) => Outcome::Done { answer: answer(fault), changes },
@@ -143,7 +143,7 @@ impl<T, E> From<DecisionResult<T, E>> for Outcome<Result<T, E>> {
     fn from(result: DecisionResult<T, E>) -> Self {
         match result {
             Ok((value, changes)) => Outcome::Done { answer: Ok(value), changes },
-            Err(exit) => exit.outcome(Err),
+            Err(exit) => exit.into_outcome(Err),
         }
     }
 }

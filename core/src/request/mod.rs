@@ -33,7 +33,7 @@ pub(crate) use revoke::Revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::{Invalid, Message};
-use crate::state::{NameCollision, NameFault, Permission, TokenAccess, TokenDenial, View, WriteKind};
+use crate::state::{NameClaimError, NameCollision, Permission, TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
 /// Additional fields of an audit entry. They must not contain secrets.
@@ -57,7 +57,7 @@ pub trait Question: Send + Sync + 'static {
         AuditDetails::new()
     }
 
-    /// The purpose of the question's changes, which decides whether a node with stale data accepts them.
+    /// The purpose of the request's changes, which determines whether a node with stale data accepts them.
     fn write_kind(&self) -> WriteKind {
         WriteKind::Ordinary
     }
@@ -72,7 +72,7 @@ pub trait Question: Send + Sync + 'static {
         true
     }
 
-    /// Decides the question. This function changes nothing itself, and gives the same outcome for the same context.
+    /// Decides the request. This function has no side effects, and returns the same outcome for the same context.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer>;
 }
 
@@ -215,12 +215,12 @@ impl UserDenial {
     }
 }
 
-impl From<NameFault> for Refusal {
-    fn from(fault: NameFault) -> Refusal {
+impl From<NameClaimError> for Refusal {
+    fn from(fault: NameClaimError) -> Refusal {
         match fault {
-            NameFault::Taken(namespace, name) => Refusal::Exists { what: namespace.noun(), name },
-            NameFault::Collision(collision) => Refusal::Collision(collision),
-            NameFault::Invalid(invalid) => invalid.into(),
+            NameClaimError::Taken(namespace, name) => Refusal::Exists { what: namespace.noun(), name },
+            NameClaimError::Collision(collision) => Refusal::Collision(collision),
+            NameClaimError::Invalid(invalid) => invalid.into(),
         }
     }
 }
@@ -258,9 +258,9 @@ impl Refusal {
 }
 
 /// A type-erased response.
-pub type AnyAnswer = Box<dyn Any + Send>;
+pub type AnyResponse = Box<dyn Any + Send>;
 
-/// A type-erased question, as it passes through the replica, which knows no concrete question types.
+/// A type-erased [`Question`], so that the replica is independent of the concrete request types.
 pub trait AnyQuestion: Send + Sync {
     /// [`Question::NAME`].
     fn name(&self) -> &'static str;
@@ -292,7 +292,7 @@ pub trait AnyQuestion: Send + Sync {
     }
 
     /// [`Question::decide`].
-    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer>;
+    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse>;
 }
 
 impl<Q: Question> AnyQuestion for Q {
@@ -312,8 +312,8 @@ impl<Q: Question> AnyQuestion for Q {
         Question::write_kind(self)
     }
 
-    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {
-        self.decide(on).map(|answer| Box::new(answer) as AnyAnswer)
+    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse> {
+        self.decide(on).map(|answer| Box::new(answer) as AnyResponse)
     }
 }
 
@@ -324,11 +324,11 @@ impl fmt::Debug for dyn AnyQuestion {
     }
 }
 
-/// Downcasts a type-erased answer to the answer type of its question.
+/// Downcasts a type-erased response to the response type of its request.
 ///
 /// # Panics
 /// If `answer` is the answer to another question.
-pub fn downcast_answer<Q: Question>(answer: AnyAnswer) -> Q::Answer {
+pub fn downcast_answer<Q: Question>(answer: AnyResponse) -> Q::Answer {
     *answer.downcast().expect("an answer has the type that its question names")
 }
 
@@ -343,7 +343,7 @@ pub fn try_from_view<Q: Question>(question: &Q, state: &View, now: Now, crypto: 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    AuditDetails as Details, DecisionResult as Decided, DirectoryQuery as Inquiry, DirectoryResponse as Attested,
-    EarlyExit as Stop, RequiredAcks as Holders, UpstreamRequest as Call, WorkResult as Worked, WorkResults as Known,
-    downcast_answer as typed, try_from_view as at_once,
+    AnyResponse as AnyAnswer, AuditDetails as Details, DecisionResult as Decided, DirectoryQuery as Inquiry,
+    DirectoryResponse as Attested, EarlyExit as Stop, RequiredAcks as Holders, UpstreamRequest as Call,
+    WorkResult as Worked, WorkResults as Known, downcast_answer as typed, try_from_view as at_once,
 };

@@ -15,7 +15,7 @@ use crate::time::{Now, Wall};
 pub struct Context<'a> {
     /// The published view, or the replica's newest state.
     pub state: &'a View,
-    /// The results of slow work and peer lookups for this question so far.
+    /// The results of slow work and peer lookups for this request so far.
     pub known: &'a WorkResults,
     /// The current wall-clock and monotonic times.
     pub now: Now,
@@ -28,7 +28,7 @@ pub struct Context<'a> {
 pub struct WorkResults {
     results: Vec<WorkResult>,
     not_found: Vec<MissingData>,
-    /// When the question was asked, if it could not be decided at once.
+    /// When the request arrived, if it could not be decided immediately.
     waits_since: Option<Wall>,
 }
 
@@ -43,10 +43,10 @@ pub enum Outcome<A> {
         /// The changes on which the answer depends.
         changes: Vec<Change>,
     },
-    /// A peer may have data that this node lacks: the question is decided again once peers were asked. The enclosed
-    /// answer is used if no peer has the data.
+    /// A peer may have data that this node lacks, so the request is decided again after peers have been queried. The
+    /// enclosed response is used if no peer has the data.
     Missing(MissingData, A),
-    /// Slow work has to be done first; the question is decided again with its result.
+    /// Slow work must be done first; the request is decided again with its result.
     Work(Work),
 }
 
@@ -109,7 +109,7 @@ pub enum UrlSource {
 
 impl UrlSource {
     /// The source of the URLs in a client's metadata.
-    pub fn of(client: &Client) -> UrlSource {
+    pub fn for_client(client: &Client) -> UrlSource {
         if client.is_self_registered == Some(true) { UrlSource::SelfRegistered } else { UrlSource::Administrator }
     }
 }
@@ -242,15 +242,15 @@ impl UpstreamRequest {
 
 /// For callers without a replica, such as tests.
 impl From<Vec<WorkResult>> for WorkResults {
-    fn from(worked: Vec<WorkResult>) -> WorkResults {
-        WorkResults { results: worked, ..WorkResults::default() }
+    fn from(result: Vec<WorkResult>) -> WorkResults {
+        WorkResults { results: result, ..WorkResults::default() }
     }
 }
 
 impl WorkResults {
     /// Records the result of slow work.
-    pub fn learn(&mut self, worked: WorkResult) {
-        self.results.push(worked);
+    pub fn record_result(&mut self, result: WorkResult) {
+        self.results.push(result);
     }
 
     /// Records that no peer has the wanted item.
@@ -265,18 +265,18 @@ impl WorkResults {
     }
 
     /// Records the arrival time of a request that has to wait. Later calls have no effect.
-    pub fn wait_since(&mut self, asked: Wall) {
-        self.waits_since.get_or_insert(asked);
+    pub fn wait_since(&mut self, requested_at: Wall) {
+        self.waits_since.get_or_insert(requested_at);
     }
 
-    /// When the question was asked, if it had to wait.
+    /// When the request arrived, if it had to wait.
     pub fn waits_since(&self) -> Option<Wall> {
         self.waits_since
     }
 
     /// Whether a password matches this hash, if that was checked already.
-    pub fn verified(&self, hash: &str) -> Option<bool> {
-        self.results.iter().find_map(|worked| match worked {
+    pub fn password_matches(&self, hash: &str) -> Option<bool> {
+        self.results.iter().find_map(|result| match result {
             WorkResult::Verified { hash: known, matches } if known == hash => Some(*matches),
             _ => None,
         })
@@ -284,9 +284,9 @@ impl WorkResults {
 
     /// Whether a password was found to be wrong, by comparing it with a hash or by the directory.
     pub fn has_wrong_password(&self) -> bool {
-        let is_wrong = |worked: &WorkResult| {
+        let is_wrong = |result: &WorkResult| {
             matches!(
-                worked,
+                result,
                 WorkResult::Verified { matches: false, .. } | WorkResult::Attested(DirectoryResponse::Nobody)
             )
         };
@@ -300,15 +300,15 @@ impl WorkResults {
 
     /// All answers of the directory, in the order of the queries.
     pub fn directory_responses(&self) -> impl Iterator<Item = &DirectoryResponse> {
-        self.results.iter().filter_map(|worked| match worked {
+        self.results.iter().filter_map(|result| match result {
             WorkResult::Attested(response) => Some(response),
             _ => None,
         })
     }
 
     /// The hash of the new password, if it was made.
-    pub fn hashed(&self) -> Option<&str> {
-        self.results.iter().find_map(|worked| match worked {
+    pub fn new_password_hash(&self) -> Option<&str> {
+        self.results.iter().find_map(|result| match result {
             WorkResult::Hashed(hash) => Some(hash.as_str()),
             _ => None,
         })
@@ -316,31 +316,31 @@ impl WorkResults {
 
     /// The result of [`Work::GenerateRsaKey`]; `None` if it was not requested yet.
     pub fn rsa_key(&self) -> Option<&[u8]> {
-        self.results.iter().find_map(|worked| match worked {
+        self.results.iter().find_map(|result| match result {
             WorkResult::RsaKey(key) => Some(key.as_slice()),
             _ => None,
         })
     }
 
     /// Whether the changes of [`Work::Settle`] have replicated to a quorum; `None` if it was not requested yet.
-    pub fn settled(&self) -> Option<bool> {
-        self.results.iter().find_map(|worked| match worked {
+    pub fn reached_quorum(&self) -> Option<bool> {
+        self.results.iter().find_map(|result| match result {
             WorkResult::Settled(has_quorum) => Some(*has_quorum),
             _ => None,
         })
     }
 
     /// The result of [`Work::Arbitrate`]; `None` if it was not requested yet.
-    pub fn arbitrated(&self) -> Option<ArbiterReply> {
-        self.results.iter().find_map(|worked| match worked {
+    pub fn arbiter_reply(&self) -> Option<ArbiterReply> {
+        self.results.iter().find_map(|result| match result {
             WorkResult::Arbitrated(reply) => Some(*reply),
             _ => None,
         })
     }
 
     /// The document at an address, and whether it is fresh; `None` if it was not fetched yet.
-    pub fn fetched(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
-        self.results.iter().rev().find_map(|worked| match worked {
+    pub fn fetched_document(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
+        self.results.iter().rev().find_map(|result| match result {
             WorkResult::Fetched { address, text, is_fresh } if address == wanted => {
                 Some((text.as_deref(), *is_fresh))
             }
@@ -350,8 +350,8 @@ impl WorkResults {
 
     /// The response of an OpenID provider at an address, and whether it is new rather than cached; `None` if the
     /// provider was not called yet.
-    pub fn called(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
-        self.results.iter().rev().find_map(|worked| match worked {
+    pub fn provider_response(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
+        self.results.iter().rev().find_map(|result| match result {
             WorkResult::Called { address, text, is_new } if address == wanted => Some((text.as_deref(), *is_new)),
             _ => None,
         })
@@ -359,7 +359,7 @@ impl WorkResults {
 
     /// Whether an app confirmed its logout token; `None` if none was sent yet.
     pub fn logout_confirmed(&self, wanted: &str) -> Option<bool> {
-        self.results.iter().find_map(|worked| match worked {
+        self.results.iter().find_map(|result| match result {
             WorkResult::Told { app, heard } if app == wanted => Some(*heard),
             _ => None,
         })

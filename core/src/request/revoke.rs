@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use super::Change;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
-    ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Mark, Namespace,
-    NodeInvitation, NodeInviter, View, is_mcp_client_key, name, status,
+    ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace,
+    NodeInvitation, NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
 };
 use crate::time::Wall;
 
@@ -75,7 +75,7 @@ impl Change {
             Revocation::UserInvitation(id) if state.is_denied(status::INVITATIONS, id) => Vec::new(),
             Revocation::UserInvitation(id) => vec![Change::deny(status::INVITATIONS, id)],
             Revocation::NodeInvitation(id) => Vec::from_iter(state.node_invitation(id).and_then(revoke_invitation)),
-            Revocation::Unmarked => unmarked(state),
+            Revocation::Unmarked => sweep_cut_off_credentials(state),
         }
     }
 
@@ -97,7 +97,7 @@ impl Change {
     /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
     /// if this build has no app passwords.
     pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
-        let value = if client.is_some() { status::denied() } else { state.app_passwords_mark(user) };
+        let value = if client.is_some() { status::denied_value() } else { state.app_passwords_mark(user) };
         state.supports(Capability::APP_PASSWORDS).then(|| Change::Put(AppPassword::mark_cell(user, client), value))
     }
 
@@ -110,7 +110,7 @@ impl Change {
     /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received. `None`
     /// if this build has no API tokens.
     pub fn end_all_api_tokens(state: &View) -> Option<Change> {
-        state.supports(Capability::API_TOKENS).then(|| Change::Put(ApiToken::reset_cell(), status::denied()))
+        state.supports(Capability::API_TOKENS).then(|| Change::Put(ApiToken::reset_cell(), status::denied_value()))
     }
 }
 
@@ -129,7 +129,7 @@ fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
     let mut changes = vec![cutoff];
     changes.extend(state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client))));
     if state.supports(Capability::APP_PASSWORDS) {
-        changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied()));
+        changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied_value()));
     }
     changes
 }
@@ -137,9 +137,11 @@ fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
 fn revoke_names(user: &str, state: &View) -> Vec<Change> {
     let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
     let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect();
-    let marks =
-        names.iter().filter(|_| state.supports(Capability::APP_PASSWORDS)).map(|it| Mark::FormerName(it).cell());
-    marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied())).collect()
+    let marks = names
+        .iter()
+        .filter(|_| state.supports(Capability::APP_PASSWORDS))
+        .map(|it| RevocationMark::FormerName(it).cell());
+    marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied_value())).collect()
 }
 
 fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
@@ -201,7 +203,7 @@ fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
     (!is_revoked).then(|| Change::Enter { entry, value: invitation.revoked_value(), expiry, owner: None })
 }
 
-fn unmarked(state: &View) -> Vec<Change> {
+fn sweep_cut_off_credentials(state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
     perform!(OnlyAppPasswordsSwept, {
         changes.extend(state.cut_off_consents().map(Change::remove::<Consent>));

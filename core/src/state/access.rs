@@ -131,7 +131,7 @@ impl AppDenial {
     }
 
     /// The client of an id.
-    fn client_of(id: &str) -> Option<&str> {
+    fn parse_client_id(id: &str) -> Option<&str> {
         Some(id.split_once(SEPARATOR)?.1)
     }
 }
@@ -216,7 +216,13 @@ impl View {
     }
 
     /// Like [`View::may_use_after`], without checking that the user is enabled.
-    pub(super) fn admits(&self, user: &str, sub: Sub, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
+    pub(super) fn check_app_access(
+        &self,
+        user: &str,
+        sub: Sub,
+        client: &str,
+        is_mfa: bool,
+    ) -> Result<(), DenialReason> {
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
         self.rules_admit(user, client, is_mfa)
     }
@@ -224,7 +230,7 @@ impl View {
     /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
     pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), DenialReason> + use<'a> {
         let sub = self.may_use_apps(user);
-        let is_denied = sub.as_ref().is_ok_and(|sub| self.denials_of(*sub).next().is_some());
+        let is_denied = sub.as_ref().is_ok_and(|sub| self.denied_clients(*sub).next().is_some());
         let is_mfa = self.requires_two_factors(user);
         move |client| {
             let sub = sub.clone()?;
@@ -267,7 +273,7 @@ impl View {
     ///
     /// # Errors
     /// The first reason why the user may not use the app.
-    pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
+    pub fn new_user_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
         self.enforce_rules(client, |group| groups.contains(group), || false)
     }
 
@@ -306,7 +312,7 @@ impl View {
         is_mfa: bool,
     ) -> Option<&str> {
         let restricted = self.ids(AppRule::COLLECTION, "").map(|id| &**id);
-        let mut restricted = restricted.chain(self.denials_of(sub));
+        let mut restricted = restricted.chain(self.denied_clients(sub));
         let is_in_audience = |id: &str| {
             let own = self.get::<Client>(id).map(|client| client.audience.as_slice());
             let is_own = |named: &str| named == id || own.unwrap_or_default().iter().any(|own| own == named);
@@ -318,10 +324,10 @@ impl View {
     }
 
     /// The clients for which this user has a denial.
-    pub(crate) fn denials_of(&self, sub: Sub) -> impl Iterator<Item = &str> {
+    pub(crate) fn denied_clients(&self, sub: Sub) -> impl Iterator<Item = &str> {
         let prefix = format!("{sub}{SEPARATOR}");
         let denied = self.ids(AppDenial::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix));
-        denied.filter_map(|id| AppDenial::client_of(id))
+        denied.filter_map(|id| AppDenial::parse_client_id(id))
     }
 
     /// All rules of an app: more than one if they were set at the same time. `None` stands for one that this build cannot read.
@@ -335,8 +341,8 @@ impl View {
     }
 
     /// The login names of the users who are explicitly denied access to an app.
-    pub fn denied_at(&self, client: &str) -> Vec<&str> {
-        let ids = self.ids(AppDenial::COLLECTION, "").filter(|id| AppDenial::client_of(id) == Some(client));
+    pub fn denied_users(&self, client: &str) -> Vec<&str> {
+        let ids = self.ids(AppDenial::COLLECTION, "").filter(|id| AppDenial::parse_client_id(id) == Some(client));
         let denied = ids.filter_map(|id| Some((id, self.get::<AppDenial>(id)?.user.as_str())));
         // The login name may since have been assigned to another user.
         let is_theirs = |id: &str, user| self.user(user).is_some_and(|user| AppDenial::id(user.sub, client) == id);

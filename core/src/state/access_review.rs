@@ -56,7 +56,7 @@ impl View {
     /// The result of [`View::may_use`] with its reason. `None` if the user lacks more than a second factor.
     pub fn app_access(&self, user: &str, client: &str) -> Option<AppAccess<'_>> {
         let sub = *self.get::<Sub>(user)?;
-        let needs_second_factor = match self.admits(user, sub, client, self.requires_two_factors(user)) {
+        let needs_second_factor = match self.check_app_access(user, sub, client, self.requires_two_factors(user)) {
             Ok(()) => false,
             // This is only the first reason. A concurrent rule may exclude the user in any case.
             Err(DenialReason::NoSecondFactor) if self.is_assigned(user, sub, client, &self.app_rules(client)) => true,

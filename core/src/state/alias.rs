@@ -85,7 +85,7 @@ impl Namespace {
     }
 
     /// The cells of the [`Alias`] and the [`AliasOwner`] for a name of this owner.
-    pub(crate) fn cells(self, key: &str, name: &str) -> [CellId; 2] {
+    pub(crate) fn alias_cell_ids(self, key: &str, name: &str) -> [CellId; 2] {
         let name = normalize_name(name);
         [CellId::of::<Alias>(self.id(key, &name)), CellId::of::<AliasOwner>(self.id(&name, key))]
     }
@@ -113,7 +113,8 @@ impl View {
 
     /// [`View::user_name`] or [`View::group_name`].
     pub fn current_name<'a>(&'a self, namespace: Namespace, key: &'a str) -> &'a str {
-        let usable = self.aliases_of(namespace, key).into_iter().filter(|alias| self.finds(namespace, alias, key));
+        let usable =
+            self.aliases_of(namespace, key).into_iter().filter(|alias| self.alias_resolves(namespace, alias, key));
         usable.max_by_key(|alias| (alias.number, alias.renamed)).map_or(key, |alias| &alias.name)
     }
 
@@ -144,17 +145,17 @@ impl View {
     pub fn alias_owners(&self, namespace: Namespace, typed: &str) -> Vec<(&str, &Alias)> {
         let name = normalize_name(typed);
         let keys = self.ids_under(AliasOwner::COLLECTION, namespace, &name);
-        keys.into_iter().filter_map(|key| Some((key, self.alias(namespace, key, &name)?))).collect()
+        keys.into_iter().filter_map(|key| Some((key, self.current_alias(namespace, key, &name)?))).collect()
     }
 
     /// All aliases of a user or a group, in alphabetical order.
     pub fn aliases_of(&self, namespace: Namespace, key: &str) -> Vec<&Alias> {
         let names = self.ids_under(Alias::COLLECTION, namespace, key);
-        names.into_iter().filter_map(|name| self.alias(namespace, key, name)).collect()
+        names.into_iter().filter_map(|name| self.current_alias(namespace, key, name)).collect()
     }
 
     /// Whether an alias finds its owner. It does not while it is in conflict with another name.
-    pub fn finds(&self, namespace: Namespace, alias: &Alias, key: &str) -> bool {
+    pub fn alias_resolves(&self, namespace: Namespace, alias: &Alias, key: &str) -> bool {
         alias.name == key || self.find_by_alias(namespace, &alias.name) == Some(key)
     }
 
@@ -163,8 +164,8 @@ impl View {
         self.ids(Alias::COLLECTION, "").filter_map(|id| {
             let parse = |namespace: Namespace| Some((namespace, namespace.parse(id)?));
             let (namespace, (key, name)) = parse(Namespace::Users).or_else(|| parse(Namespace::Groups))?;
-            let alias = self.alias(namespace, key, name)?;
-            (!self.finds(namespace, alias, key)).then_some((namespace, key, alias.name.as_str()))
+            let alias = self.current_alias(namespace, key, name)?;
+            (!self.alias_resolves(namespace, alias, key)).then_some((namespace, key, alias.name.as_str()))
         })
     }
 
@@ -176,7 +177,7 @@ impl View {
     /// The cells of all aliases under a key, including those of its former owners.
     pub(crate) fn alias_cells(&self, namespace: Namespace, key: &str) -> Vec<CellId> {
         let names = self.ids_under(Alias::COLLECTION, namespace, key);
-        names.into_iter().flat_map(|name| namespace.cells(key, name)).collect()
+        names.into_iter().flat_map(|name| namespace.alias_cell_ids(key, name)).collect()
     }
 
     /// The keys and aliases of the renamed users in a part of the list.
@@ -184,11 +185,11 @@ impl View {
         let (part, first) = (part.clone(), part.after.clone());
         let all = self.ids(Alias::COLLECTION, &Namespace::Users.id(&first, ""));
         let all = all.map_while(|id| Namespace::Users.parse(id)).take_while(move |(key, _)| !part.ends_before(key));
-        all.filter(move |(key, name)| **key != *first && self.alias(Namespace::Users, key, name).is_some())
+        all.filter(move |(key, name)| **key != *first && self.current_alias(Namespace::Users, key, name).is_some())
     }
 
     /// The alias with this normalized name, if it belongs to the present owner of the key.
-    fn alias(&self, namespace: Namespace, key: &str, name: &str) -> Option<&Alias> {
+    fn current_alias(&self, namespace: Namespace, key: &str, name: &str) -> Option<&Alias> {
         let sub = match namespace {
             Namespace::Users => Some(self.user(key)?.sub),
             Namespace::Groups => self.get::<Group>(key).map(|_| None)?,
@@ -208,7 +209,7 @@ impl View {
     fn is_key_of_another(&self, namespace: Namespace, name: &str, owner: &str) -> bool {
         mutate!(AliasBeatsKey, { return false });
         match namespace {
-            Namespace::Users => self.key_namesake(name).is_some_and(|key| *key != *owner),
+            Namespace::Users => self.user_with_same_key(name).is_some_and(|key| *key != *owner),
             Namespace::Groups => {
                 self.is_name_of_role(name, owner) || (name != owner && self.get::<Group>(name).is_some())
             }

@@ -11,8 +11,8 @@ use minicbor::{Decode, Encode};
 
 use super::text::{check_name, check_text};
 use super::{
-    CellId, Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Mark, Rejection, Requirements,
-    Revocable, Sub, TokenGrant, TokenRole, Validity, View, status,
+    CellId, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector,
+    Requirements, Revocable, RevocationMark, Sub, TokenGrant, TokenRole, Validity, View, status,
 };
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
@@ -116,7 +116,7 @@ impl Default for KnownWrites {
 }
 
 impl KnownWrites {
-    pub(super) fn of(writes: impl Iterator<Item = Dot>) -> KnownWrites {
+    pub(super) fn from_dots(writes: impl Iterator<Item = Dot>) -> KnownWrites {
         let mut names = CutoffVector::default();
         writes.for_each(|dot| names.0.raise(dot.replica, dot.seq));
         KnownWrites(names.to_bytes().into())
@@ -137,7 +137,7 @@ impl KnownWrites {
     }
 
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
-    pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
+    pub(super) fn includes_all(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
         let names = CutoffVector::from_bytes(&self.0).unwrap_or_default();
         writes.all(|dot| names.0.get(dot.replica) == dot.seq)
     }
@@ -202,12 +202,12 @@ impl Revocable for StoredToken<'_> {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         if !self.ignores_revocation {
-            require.mark(Mark::ApiToken(self.id), &KnownWrites::default())?;
+            require.unchanged_mark(RevocationMark::ApiToken(self.id), &KnownWrites::default())?;
         }
-        require.mark(Mark::Cluster, &self.latest.resets)?;
-        require.cutoffs_in(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
+        require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
+        require.no_new_cutoffs_from_text(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
         for token in &self.versions {
-            token.owners().chain(&token.creator).try_for_each(|owner| require.owner(owner))?;
+            token.owners().chain(&token.creator).try_for_each(|owner| require.always_enabled_owner(owner))?;
         }
         // Expiry comes last, because only a revocation ends the links that the token created.
         enforce(Mutant::ApiTokenNeverExpires, require.unexpired(self.latest.expires))
@@ -217,20 +217,20 @@ impl Revocable for StoredToken<'_> {
 impl View {
     /// The record of a user who becomes a token's owner now. `None` if the user does not exist.
     pub fn token_owner(&self, user: &str) -> Option<TokenOwner> {
-        let status = self.known_writes(Mark::UserStatus(user));
+        let status = self.known_writes(RevocationMark::UserStatus(user));
         Some(TokenOwner { user: user.to_owned(), sub: self.user(user)?.sub, status })
     }
 
     /// The revocations of all tokens that a new token records.
     pub fn token_resets(&self) -> KnownWrites {
-        self.known_writes(Mark::Cluster)
+        self.known_writes(RevocationMark::Cluster)
     }
 
     /// The status of a token. `None` if it does not exist.
     pub fn token_status(&self, id: &str, now: Wall) -> Option<TokenStatus> {
         Some(match self.recorded_validity(&StoredToken::find(self, id)?, now) {
             Ok(()) => TokenStatus::Active,
-            Err(Rejection::Expired) => TokenStatus::Expired,
+            Err(CredentialRejection::Expired) => TokenStatus::Expired,
             Err(_) => TokenStatus::Revoked,
         })
     }
@@ -273,7 +273,8 @@ impl View {
 
     /// The IDs of the tokens that a cutoff revokes, but the cluster's mark does not.
     pub(crate) fn cut_off_tokens(&self) -> impl Iterator<Item = &str> {
-        let unmarked = self.all::<ApiToken>("").filter(|(_, token)| self.is_mark_known(Mark::Cluster, &token.resets));
+        let unmarked =
+            self.all::<ApiToken>("").filter(|(_, token)| self.is_mark_known(RevocationMark::Cluster, &token.resets));
         let revoked =
             unmarked.filter(|(_, token)| self.is_cut_off(&[CutoffSubject::Everybody], &token.cutoffs, token.created));
         revoked.map(|(id, _)| &**id)

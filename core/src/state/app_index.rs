@@ -7,17 +7,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::session_list::{ShortId, apps_in, short_id};
+use super::session_list::{ShortId, app_lines, short_id};
 use super::{Client, CollectionValue, Consent, EntryKind, EntryValue, Sub, View, list_entry_id};
 use crate::codec;
-use crate::crdt::{Cell, Cursor, MAX_ARRIVALS, VersionVector};
+use crate::crdt::{ArrivalCursor, Cell, MAX_ARRIVALS, VersionVector};
 use crate::time::Wall;
 
 /// The index of users by app. It needs about 60 bytes per user, plus about 6 for each app that they use.
 pub struct AppIndex {
     /// The cell changes (`vector`) and expiring entries (`cursor`) that the index already includes.
     vector: VersionVector,
-    cursor: Cursor,
+    cursor: ArrivalCursor,
     /// Login names. The other fields refer to users by their position in this list.
     users: Vec<Arc<str>>,
     positions: BTreeMap<Sub, u32>,
@@ -37,7 +37,7 @@ struct AppUsage {
 
 impl AppIndex {
     /// Indexes all users in a view.
-    pub fn of(view: &View, now: Wall) -> AppIndex {
+    pub fn from_view(view: &View, now: Wall) -> AppIndex {
         let mut index = AppIndex {
             vector: view.cells.vector().clone(),
             cursor: view.entries.arrivals_end(),
@@ -61,10 +61,10 @@ impl AppIndex {
         // Rebuilds the index if a disk was lost since the last update, or if more entries arrived than the log of
         // arrivals keeps.
         if !vector.covers(&self.vector) || cursor.0 > self.cursor.0 + MAX_ARRIVALS as u64 {
-            *self = AppIndex::of(view, now);
+            *self = AppIndex::from_view(view, now);
             return;
         }
-        for changed in view.cells.uncovered(&self.vector) {
+        for changed in view.cells.uncovered_keys(&self.vector) {
             match changed.collection {
                 Client::COLLECTION => drop(self.clients.insert(short_id(&changed.id), changed.id)),
                 Sub::COLLECTION => self.index_user(view, now, &changed.id),
@@ -98,7 +98,7 @@ impl AppIndex {
             let Some(position) = first.min().copied() else { break };
             next = position + 1;
             let user = &self.users[position as usize];
-            if clients.iter().any(|client| view.is_used(client, user, now)) {
+            if clients.iter().any(|client| view.app_has_access(client, user, now)) {
                 found.push(user.clone());
             } else if is_current {
                 for app in &apps {
@@ -111,7 +111,7 @@ impl AppIndex {
 
     /// Returns up to `limit` login names, starting after the user `after`, that have a browser session and satisfy
     /// `is_wanted`.
-    pub fn signed_in(
+    pub fn signed_in_users(
         &mut self,
         (view, now): (&View, Wall),
         is_wanted: impl Fn(&str) -> bool,
@@ -138,7 +138,7 @@ impl AppIndex {
 
     /// The position in the index that follows this user, or 0 if the user is not in the index.
     fn position_after(&self, view: &View, user: &str) -> u32 {
-        subs_of(view, user).find_map(|sub| self.positions.get(&sub)).map_or(0, |position| position + 1)
+        subject_ids(view, user).find_map(|sub| self.positions.get(&sub)).map_or(0, |position| position + 1)
     }
 
     /// Whether the index is at exactly this view. An older view may lack a session or a grant that has not ended, so it
@@ -148,7 +148,7 @@ impl AppIndex {
     }
 
     /// Counts the users of these clients. A user is counted until a query finds that they no longer use the app.
-    pub fn count(&self, clients: &[&str]) -> usize {
+    pub fn count_users(&self, clients: &[&str]) -> usize {
         let mut users = clients.iter().filter_map(|client| Some(&self.apps.get(&short_id(client))?.users));
         match (users.next(), users.next()) {
             (None, _) => 0,
@@ -161,13 +161,13 @@ impl AppIndex {
     }
 
     /// The latest sign-in to one of these clients, according to the users' lists of connected apps.
-    pub fn latest(&self, clients: &[&str]) -> Option<Wall> {
+    pub fn latest_sign_in(&self, clients: &[&str]) -> Option<Wall> {
         let known = clients.iter().filter_map(|client| Some(self.apps.get(&short_id(client))?.latest));
         known.max().filter(|latest| *latest > Wall(0))
     }
 
     fn index_user(&mut self, view: &View, now: Wall, user: &Arc<str>) {
-        for sub in subs_of(view, user) {
+        for sub in subject_ids(view, user) {
             if !self.positions.contains_key(&sub) {
                 self.positions.insert(sub, u32::try_from(self.users.len()).expect("a person takes more than a byte"));
                 self.users.push(user.clone());
@@ -177,7 +177,7 @@ impl AppIndex {
                 self.index_list(view, now, sub, list);
             }
         }
-        let prefix = Consent::prefix(user);
+        let prefix = Consent::id_prefix(user);
         let allowed = view.ids(Consent::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
         allowed.for_each(|id| self.index_consent(view, id));
     }
@@ -189,7 +189,7 @@ impl AppIndex {
         if view.has_session(list, user, now) {
             self.signed_in.insert(*position);
         }
-        for (app, line) in apps_in(list) {
+        for (app, line) in app_lines(list) {
             let usage = self.apps.entry(app).or_default();
             usage.latest = usage.latest.max(line.since);
             // A client may be replicated to this node after its users.
@@ -201,7 +201,7 @@ impl AppIndex {
 
     fn index_consent(&mut self, view: &View, id: &str) {
         let Some((user, client)) = Consent::parse(id) else { return };
-        for position in subs_of(view, user).filter_map(|sub| self.positions.get(&sub)) {
+        for position in subject_ids(view, user).filter_map(|sub| self.positions.get(&sub)) {
             self.apps.entry(short_id(client)).or_default().users.insert(*position);
         }
     }
@@ -209,7 +209,7 @@ impl AppIndex {
 
 /// The subject identifiers under a login name. All concurrent values are returned, because which of them counts depends
 /// on the clock at the time of a read.
-fn subs_of<'a>(view: &'a View, user: &str) -> impl Iterator<Item = Sub> + use<'a> {
+fn subject_ids<'a>(view: &'a View, user: &str) -> impl Iterator<Item = Sub> + use<'a> {
     let siblings = view.cell(Sub::COLLECTION, user).into_iter().flat_map(Cell::siblings);
     siblings.filter_map(|sibling| codec::from_cbor(sibling.value.raw()).ok())
 }

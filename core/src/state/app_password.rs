@@ -8,8 +8,8 @@ use minicbor::{Decode, Encode};
 
 use super::text::check_text;
 use super::{
-    AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark,
-    Rejection, Requirements, Revocable, Sub, Validity, View, status,
+    AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject,
+    KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
 };
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
@@ -120,17 +120,17 @@ impl Revocable for (&str, &AppPassword) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, AppPassword { sub, client, marks, created, expires, .. }) = *self;
         let recorded = [
-            (Mark::Cluster, &marks.cluster),
-            (Mark::AppPasswords(user), &marks.user),
-            (Mark::Access { user, client }, &marks.access),
-            (Mark::UserStatus(user), &marks.user_status),
-            (Mark::App(client), &marks.app_status),
+            (RevocationMark::Cluster, &marks.cluster),
+            (RevocationMark::AppPasswords(user), &marks.user),
+            (RevocationMark::Access { user, client }, &marks.access),
+            (RevocationMark::UserStatus(user), &marks.user_status),
+            (RevocationMark::App(client), &marks.app_status),
         ];
-        let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.mark(mark, known));
+        let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.unchanged_mark(mark, known));
         let by_cutoffs = require.recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
         let by_both = enforce(Mutant::AppPasswordIgnoresMarks, by_marks).and(by_cutoffs);
         enforce(Mutant::AppPasswordOutlivesRevocation, by_both)?;
-        require.user(user, *sub)?;
+        require.enabled_user(user, *sub)?;
         enforce(Mutant::AppPasswordNeverExpires, expires.map_or(Ok(()), |expires| require.unexpired(expires)))
     }
 }
@@ -139,11 +139,11 @@ impl View {
     /// The revocations that a new password of this user for this app records.
     pub fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
         RevocationMarks {
-            cluster: self.known_writes(Mark::Cluster),
-            user: self.known_writes(Mark::AppPasswords(user)),
-            access: self.known_writes(Mark::Access { user, client }),
-            user_status: self.known_writes(Mark::UserStatus(user)),
-            app_status: self.known_writes(Mark::App(client)),
+            cluster: self.known_writes(RevocationMark::Cluster),
+            user: self.known_writes(RevocationMark::AppPasswords(user)),
+            access: self.known_writes(RevocationMark::Access { user, client }),
+            user_status: self.known_writes(RevocationMark::UserStatus(user)),
+            app_status: self.known_writes(RevocationMark::App(client)),
             cutoffs: self.cutoffs(&CutoffSubject::of_access(user, client)).to_text(),
         }
     }
@@ -171,7 +171,10 @@ impl View {
 
     /// Whether a password under this login name is revoked.
     pub fn is_app_password_revoked(&self, user: &str, password: &AppPassword) -> bool {
-        !matches!(self.recorded_validity(&(user, password), self.read.wall), Ok(()) | Err(Rejection::Expired))
+        !matches!(
+            self.recorded_validity(&(user, password), self.read.wall),
+            Ok(()) | Err(CredentialRejection::Expired)
+        )
     }
 
     /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.

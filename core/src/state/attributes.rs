@@ -33,11 +33,11 @@ impl<'a> Attributes<'a> {
         Attributes([profile.attributes.as_ref(), profile.claims.as_ref()])
     }
 
-    pub fn of_group(group: &'a Group) -> Self {
+    pub fn for_group(group: &'a Group) -> Self {
         Attributes([group.attributes.as_ref(), group.claims.as_ref()])
     }
 
-    pub fn of_service(app: &'a Client) -> Self {
+    pub fn for_service(app: &'a Client) -> Self {
         Attributes([app.service_attributes.as_ref(), None])
     }
 
@@ -47,12 +47,12 @@ impl<'a> Attributes<'a> {
     }
 
     /// The values of the attribute, and those of the custom claim.
-    pub fn separately(self, name: &str) -> [Option<&'a Vec<String>>; 2] {
+    pub fn values_by_source(self, name: &str) -> [Option<&'a Vec<String>>; 2] {
         self.0.map(|all| all?.get(name).filter(|it| !it.is_empty()))
     }
 
     /// The values of both the attribute and the custom claim.
-    pub fn all(self, name: &str) -> impl Iterator<Item = &'a String> + use<'a> {
+    pub fn all_values(self, name: &str) -> impl Iterator<Item = &'a String> + use<'a> {
         self.0.map(|all| all?.get(name)).into_iter().flatten().flatten()
     }
 }
@@ -61,11 +61,11 @@ impl View {
     /// The attributes of a user, followed by those of each of their groups.
     pub(crate) fn attributes_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = Attributes<'a>> + use<'a> {
         let own = self.user(user).map(|user| Attributes::of_user(user.profile));
-        own.into_iter().chain(self.groups_of(user).filter_map(|group| self.get(group).map(Attributes::of_group)))
+        own.into_iter().chain(self.groups_of(user).filter_map(|group| self.get(group).map(Attributes::for_group)))
     }
 }
 
-pub(super) fn check(field: &'static str, attributes: Option<&Claims>) -> Result<(), Invalid> {
+pub(super) fn validate_attributes(field: &'static str, attributes: Option<&Claims>) -> Result<(), Invalid> {
     let Some(attributes) = attributes else { return Ok(()) };
     if attributes.contains_key("") {
         return Err(Invalid::new(field, "a claim name must not be empty"));

@@ -31,7 +31,7 @@ impl View {
     /// Returns true if this node may perform `activity`. Otherwise the caller receives 503, or its protocol's
     /// equivalent, and can try another node.
     pub fn may(&self, activity: Activity) -> bool {
-        let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.limits(reason));
+        let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.limits_for_reason(reason));
         let is_current = || self.is_caught_up && !self.is_recovering();
         match activity {
             Activity::Validate => {
@@ -45,12 +45,15 @@ impl View {
 
     /// Returns true if this node's data may be arbitrarily old, so that it accepts at most restrictions.
     pub(crate) fn has_stale_data(&self) -> bool {
-        self.readiness.reasons.iter().any(|(reason, _)| self.limits(reason).1 == Some(WriteKind::Restriction))
+        self.readiness
+            .reasons
+            .iter()
+            .any(|(reason, _)| self.limits_for_reason(reason).1 == Some(WriteKind::Restriction))
     }
 
     /// Whether a node that is not ready for this reason validates credentials, and the first kind of change that it
     /// accepts. It never issues credentials.
-    fn limits(&self, reason: &str) -> (bool, Option<WriteKind>) {
+    fn limits_for_reason(&self, reason: &str) -> (bool, Option<WriteKind>) {
         match reason {
             "starting" | "no_signing_key" | "no_wrapping_key" => (true, Some(WriteKind::Ordinary)),
             "catching_up" | "not_a_member" => (false, Some(WriteKind::Ordinary)),

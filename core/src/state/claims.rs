@@ -21,7 +21,7 @@ const MAX_CLAIM_VALUES: usize = 64;
 /// The maximum length of a claim name.
 const MAX_NAME_BYTES: usize = 128;
 
-const TYPES: [&str; 3] = ["text", "number", "boolean"];
+const SCALAR_TYPES: [&str; 3] = ["text", "number", "boolean"];
 
 /// Claims that tokens already contain. A custom claim cannot have such a name, since most readers take the last of two claims with one
 /// name.
@@ -73,7 +73,7 @@ impl CustomClaims<'_> {
 }
 
 /// Checks claims of a user or a group.
-pub(super) fn check(claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Result<(), Invalid> {
+pub(super) fn validate_claims(claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Result<(), Invalid> {
     let (claims, types) = (claims.into_iter().flatten(), types.into_iter().flatten());
     let (claims, types): (Vec<_>, Vec<_>) = (claims.collect(), types.collect());
     if claims.len().max(types.len()) > MAX_CLAIMS || claims.iter().any(|(_, values)| values.len() > MAX_CLAIM_VALUES)
@@ -106,7 +106,7 @@ pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Inv
     if let Some((name, kind)) = named.into_iter().flatten().find(|(_, kind)| !kind.is_null() && !is_type(kind)) {
         return Err(Invalid::new(
             format!("claim_types.{name}"),
-            format!("{kind} is not a supported value; use one of: {}", TYPES.join(", ")),
+            format!("{kind} is not a supported value; use one of: {}", SCALAR_TYPES.join(", ")),
         ));
     }
     match (stored.get_mut("claims"), patch.get("claim_types")) {
@@ -140,7 +140,7 @@ pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Inv
 }
 
 fn is_type(kind: &Value) -> bool {
-    kind.as_str().is_some_and(|kind| TYPES.contains(&kind))
+    kind.as_str().is_some_and(|kind| SCALAR_TYPES.contains(&kind))
 }
 
 /// The type of a single value.

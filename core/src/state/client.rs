@@ -8,7 +8,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::client_auth::ClientAuthMethod;
-use super::text::{MAX_NAME_BYTES, MAX_URI_BYTES, check_text, check_texts, check_token, is_on_this_machine};
+use super::text::{
+    MAX_NAME_BYTES, MAX_URI_BYTES, check_text, check_texts, check_token, is_loopback_or_private_scheme,
+};
 use super::{ClaimMapping, Claims, Collection, CollectionValue, status};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate};
@@ -386,7 +388,8 @@ impl Client {
     /// here is not part of any distributed app.
     pub fn has_private_credentials(&self) -> bool {
         let is_given = self.has_given_secret == Some(true) && self.auth_method.has_secret();
-        self.is_confidential() && !(is_given && self.redirect_uris.iter().any(|uri| is_on_this_machine(uri)))
+        self.is_confidential()
+            && !(is_given && self.redirect_uris.iter().any(|uri| is_loopback_or_private_scheme(uri)))
     }
 
     /// Returns true if the client has to use PKCE (RFC 7636).
@@ -435,7 +438,7 @@ impl Client {
     }
 
     /// The client's single-valued URL fields, with their names.
-    pub fn addresses(&self) -> [(&'static str, &Option<String>); 8] {
+    pub fn url_fields(&self) -> [(&'static str, &Option<String>); 8] {
         [
             ("jwks_uri", &self.jwks_uri),
             ("sector_identifier_uri", &self.sector_identifier_uri),
@@ -517,11 +520,11 @@ impl CollectionValue for Client {
             ));
         }
         check_text("jwks", self.jwks.as_deref().unwrap_or_default(), MAX_JWKS_BYTES)?;
-        let addresses = self.addresses().into_iter();
+        let addresses = self.url_fields().into_iter();
         addresses
             .map(|(field, address)| (field, address.as_deref().unwrap_or_default()))
             .try_for_each(|(field, address)| check_text(field, address, MAX_URI_BYTES))?;
-        super::proxy_target::check(self.upstream_url.as_deref(), &self.public_paths)?;
+        super::proxy_target::check_proxy_target(self.upstream_url.as_deref(), &self.public_paths)?;
         self.check_keycloak_bounds()?;
         self.check_claim_mappings()?;
         self.check_choices()

@@ -43,7 +43,7 @@ pub struct ClientSecret {
     pub current: [u8; 32],
     /// The former secret, which stays valid for a limited time.
     #[n(1)]
-    pub former: Option<FormerSecret>,
+    pub former: Option<PreviousSecret>,
     /// SHA-256 of the registration access token (RFC 7592), if the client registered itself.
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
@@ -56,7 +56,7 @@ pub struct ClientSecret {
 
 /// The hash of a secret that was replaced.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
-pub struct FormerSecret {
+pub struct PreviousSecret {
     /// SHA-256 of the former secret.
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
@@ -217,7 +217,7 @@ impl fmt::Debug for ClientSecret {
     }
 }
 
-impl fmt::Debug for FormerSecret {
+impl fmt::Debug for PreviousSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("FormerSecret")
     }

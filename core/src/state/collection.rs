@@ -45,67 +45,67 @@ use crate::fault::Invalid;
 ///
 /// An index or a mark that is only written together with a guarded member is `Ordinary`.
 pub const COLLECTIONS: &[CollectionInfo] = &[
-    typed::<Client>(Commit12eaf8d, By(guard::client)),
-    typed::<ClientSecret>(Commit12eaf8d, Ordinary),
-    typed::<ImportedSecret>(CommitE7f74b7, Ordinary),
-    typed::<AppLogo>(CommitE7f74b7, Ordinary),
-    denials(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
-    crud::<Scope>(Commit12eaf8d, Ordinary),
-    typed::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
-    denials(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
-    typed::<Profile>(Commit12eaf8d, By(guard::profile)),
-    typed::<Sub>(Commit12eaf8d, Account),
-    typed::<Credential>(Commit12eaf8d, Account),
-    typed::<ImportedPassword>(CommitE7f74b7, Account),
-    denials(status::USERS, "user_statuses", Commit12eaf8d, By(guard::user_status)),
-    typed::<super::OffboardingSchedule>(Release::Current, By(guard::offboarding)),
-    typed::<super::OffboardingRecord>(Release::Current, Ordinary),
-    typed::<Authenticator>(Commit12eaf8d, Account),
-    typed::<Passkey>(Commit12eaf8d, By(guard::passkey)),
-    typed::<RecoveryCodes>(Commit12eaf8d, Account),
-    typed::<super::TotpKey>(CommitE7f74b7, Account),
-    typed::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
-    typed::<super::FormerSubjects>(CommitE7f74b7, Account),
-    typed::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
-    typed::<FactorResets>(CommitE7f74b7, Account),
-    typed::<Enrolments>(CommitE7f74b7, Account),
-    typed::<ClusterPolicies>(CommitE7f74b7, Settings),
-    typed::<FilePolicyStart>(CommitE7f74b7, NoToken),
-    typed::<Membership>(Commit12eaf8d, By(guard::membership)),
-    typed::<Group>(Commit12eaf8d, By(guard::group)),
-    typed::<UsersFileMarker>(Commit12eaf8d, NoToken),
-    typed::<super::ImportMarker>(CommitE7f74b7, Ordinary),
-    typed::<ApiToken>(CommitE7f74b7, By(guard::api_token)),
-    denials(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
-    typed::<AppPassword>(CommitE7f74b7, By(guard::app_password)),
-    denials(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7, By(guard::app_password_status)),
-    typed::<Alias>(CommitE7f74b7, By(guard::alias)),
-    typed::<AliasOwner>(CommitE7f74b7, Ordinary),
-    typed::<EmailChange>(CommitE7f74b7, Account),
-    typed::<UserInvitation>(CommitE7f74b7, Ordinary),
-    typed::<InvitationUse>(CommitE7f74b7, Ordinary),
-    typed::<super::SentInvitation>(Release::Current, By(guard::sent_invitation)),
-    denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
-    typed::<Consent>(Commit12eaf8d, Ordinary),
-    typed::<McpServerMark>(CommitE7f74b7, Ordinary),
-    crud::<ExchangeRule>(Commit12eaf8d, Ordinary),
-    typed::<SubjectSalt>(Commit12eaf8d, Ordinary),
-    typed::<SamlCertificate>(CommitE7f74b7, Ordinary),
-    typed::<AppCertificates>(CommitE7f74b7, Ordinary),
-    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
-    typed::<StoredSection>(CommitE7f74b7, By(guard::section)),
-    typed::<SiteLogo>(CommitE7f74b7, Settings),
-    typed::<super::Ownership>(CommitE7f74b7, By(guard::ownership)),
-    typed::<super::AppliedMark>(CommitE7f74b7, Ordinary),
-    typed::<super::AppOrigin>(CommitE7f74b7, Ordinary),
-    typed::<UpstreamIdentity>(Commit12eaf8d, By(guard::upstream_identity)),
+    typed_info::<Client>(Commit12eaf8d, By(guard::guard_client)),
+    typed_info::<ClientSecret>(Commit12eaf8d, Ordinary),
+    typed_info::<ImportedSecret>(CommitE7f74b7, Ordinary),
+    typed_info::<AppLogo>(CommitE7f74b7, Ordinary),
+    denial_info(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
+    crud_info::<Scope>(Commit12eaf8d, Ordinary),
+    typed_info::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
+    denial_info(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
+    typed_info::<Profile>(Commit12eaf8d, By(guard::guard_profile)),
+    typed_info::<Sub>(Commit12eaf8d, Account),
+    typed_info::<Credential>(Commit12eaf8d, Account),
+    typed_info::<ImportedPassword>(CommitE7f74b7, Account),
+    denial_info(status::USERS, "user_statuses", Commit12eaf8d, By(guard::guard_user_status)),
+    typed_info::<super::OffboardingSchedule>(Release::Current, By(guard::guard_offboarding)),
+    typed_info::<super::OffboardingRecord>(Release::Current, Ordinary),
+    typed_info::<Authenticator>(Commit12eaf8d, Account),
+    typed_info::<Passkey>(Commit12eaf8d, By(guard::guard_passkey)),
+    typed_info::<RecoveryCodes>(Commit12eaf8d, Account),
+    typed_info::<super::TotpKey>(CommitE7f74b7, Account),
+    typed_info::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
+    typed_info::<super::FormerSubjects>(CommitE7f74b7, Account),
+    typed_info::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
+    typed_info::<FactorResets>(CommitE7f74b7, Account),
+    typed_info::<Enrolments>(CommitE7f74b7, Account),
+    typed_info::<ClusterPolicies>(CommitE7f74b7, Settings),
+    typed_info::<FilePolicyStart>(CommitE7f74b7, NoToken),
+    typed_info::<Membership>(Commit12eaf8d, By(guard::guard_membership)),
+    typed_info::<Group>(Commit12eaf8d, By(guard::guard_group)),
+    typed_info::<UsersFileMarker>(Commit12eaf8d, NoToken),
+    typed_info::<super::ImportMarker>(CommitE7f74b7, Ordinary),
+    typed_info::<ApiToken>(CommitE7f74b7, By(guard::guard_api_token)),
+    denial_info(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
+    typed_info::<AppPassword>(CommitE7f74b7, By(guard::guard_app_password)),
+    denial_info(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7, By(guard::guard_app_password_status)),
+    typed_info::<Alias>(CommitE7f74b7, By(guard::guard_alias)),
+    typed_info::<AliasOwner>(CommitE7f74b7, Ordinary),
+    typed_info::<EmailChange>(CommitE7f74b7, Account),
+    typed_info::<UserInvitation>(CommitE7f74b7, Ordinary),
+    typed_info::<InvitationUse>(CommitE7f74b7, Ordinary),
+    typed_info::<super::SentInvitation>(Release::Current, By(guard::guard_sent_invitation)),
+    denial_info(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
+    typed_info::<Consent>(Commit12eaf8d, Ordinary),
+    typed_info::<McpServerMark>(CommitE7f74b7, Ordinary),
+    crud_info::<ExchangeRule>(Commit12eaf8d, Ordinary),
+    typed_info::<SubjectSalt>(Commit12eaf8d, Ordinary),
+    typed_info::<SamlCertificate>(CommitE7f74b7, Ordinary),
+    typed_info::<AppCertificates>(CommitE7f74b7, Ordinary),
+    denial_info(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
+    typed_info::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
+    typed_info::<SiteLogo>(CommitE7f74b7, Settings),
+    typed_info::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
+    typed_info::<super::AppliedMark>(CommitE7f74b7, Ordinary),
+    typed_info::<super::AppOrigin>(CommitE7f74b7, Ordinary),
+    typed_info::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
     // A trusted issuer asserts identities, as an upstream provider does.
-    crud::<TrustedIssuer>(Commit12eaf8d, Administrators),
-    typed::<SharedSecrets>(Commit12eaf8d, Ordinary),
-    typed::<AppRule>(Commit12eaf8d, Ordinary),
-    typed::<AppDenial>(Commit12eaf8d, Ordinary),
-    typed::<super::Exposure>(Release::Current, By(guard::exposure)),
-    typed::<super::RoleGroups>(Release::Current, Administrators),
+    crud_info::<TrustedIssuer>(Commit12eaf8d, Administrators),
+    typed_info::<SharedSecrets>(Commit12eaf8d, Ordinary),
+    typed_info::<AppRule>(Commit12eaf8d, Ordinary),
+    typed_info::<AppDenial>(Commit12eaf8d, Ordinary),
+    typed_info::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
+    typed_info::<super::RoleGroups>(Release::Current, Administrators),
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.
@@ -218,24 +218,24 @@ pub struct CrudOperations {
 impl Collection {
     /// The name of the collection.
     pub fn name(self) -> &'static str {
-        CollectionInfo::of(self).map_or("unknown", |kind| kind.name)
+        CollectionInfo::lookup(self).map_or("unknown", |kind| kind.name)
     }
 
     /// Returns true if the values of this collection are encrypted in the database. That includes collections that only newer builds know,
     /// since they may be secret.
     pub fn is_secret(self) -> bool {
-        CollectionInfo::of(self).is_none_or(|kind| kind.is_secret)
+        CollectionInfo::lookup(self).is_none_or(|kind| kind.is_secret)
     }
 }
 
 impl CollectionInfo {
     /// Looks up a collection's description.
-    pub fn of(collection: Collection) -> Option<&'static CollectionInfo> {
+    pub fn lookup(collection: Collection) -> Option<&'static CollectionInfo> {
         COLLECTIONS.iter().find(|kind| kind.collection == collection)
     }
 
     /// The plain collections, each with its line in the table of collections.
-    pub fn plain() -> impl Iterator<Item = (&'static CollectionInfo, &'static CrudOperations)> {
+    pub fn crud_collections() -> impl Iterator<Item = (&'static CollectionInfo, &'static CrudOperations)> {
         COLLECTIONS.iter().filter_map(|kind| Some((kind, kind.plain.as_ref()?)))
     }
 }
@@ -246,15 +246,15 @@ impl fmt::Debug for CollectionInfo {
     }
 }
 
-const fn typed<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
+const fn typed_info<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
     CollectionInfo { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since, guard }
 }
 
-const fn denials(collection: Collection, name: &'static str, since: Release, guard: Guard) -> CollectionInfo {
+const fn denial_info(collection: Collection, name: &'static str, since: Release, guard: Guard) -> CollectionInfo {
     CollectionInfo { collection, name, is_secret: false, plain: None, since, guard }
 }
 
-const fn crud<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
+const fn crud_info<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
     let plain = CrudOperations {
         noun: T::NOUN,
         check_id: T::check_id,

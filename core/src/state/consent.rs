@@ -7,8 +7,8 @@ use minicbor::{Decode, Encode};
 use super::text::{MAX_URI_BYTES, check_text, check_texts};
 use super::user::Sub;
 use super::{
-    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Mark, Requirements, Revocable, Validity,
-    View,
+    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Requirements, Revocable, RevocationMark,
+    Validity, View,
 };
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate};
@@ -60,7 +60,7 @@ impl Consent {
     }
 
     /// The common prefix of a user's consent IDs.
-    pub fn prefix(user: &str) -> String {
+    pub fn id_prefix(user: &str) -> String {
         format!("{user}{SEPARATOR}")
     }
 
@@ -70,7 +70,7 @@ impl Consent {
     }
 
     /// The subjects whose cutoffs end a consent, in the order of `known`.
-    pub fn subjects<'a>(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 4] {
+    pub fn cutoff_subjects<'a>(user: &'a str, client: &'a str) -> [CutoffSubject<'a>; 4] {
         CutoffSubject::of_access(user, client)
     }
 
@@ -87,7 +87,7 @@ impl Consent {
     }
 
     /// This consent, combined with what the user allowed before.
-    pub fn with(mut self, before: Option<&Consent>) -> Consent {
+    pub fn merged_with(mut self, before: Option<&Consent>) -> Consent {
         let Some(before) = before else { return self };
         self.scopes.extend(before.scopes.iter().cloned());
         self.claims.extend(before.claims.iter().cloned());
@@ -103,13 +103,13 @@ impl Revocable for (&str, &str, &Consent) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, client, consent) = *self;
-        let marks = Mark::of_access(user, client);
+        let marks = RevocationMark::of_access(user, client);
         let by_marks = match &consent.marks {
-            Some(known) => require.marks(&marks, known),
+            Some(known) => require.unchanged_marks(&marks, known),
             None => require.no_mark_since(&marks, consent.given),
         };
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
-        require.cutoffs_in(&CutoffSubject::of_access(user, client), &consent.known)?;
+        require.no_new_cutoffs_from_text(&CutoffSubject::of_access(user, client), &consent.known)?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {
             Some(_) => Ok(()),
@@ -139,7 +139,7 @@ impl View {
 
     /// All consents of a user by client, including those that have ended.
     pub fn consents<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (&'a str, &'a Consent)> + use<'a> {
-        let prefix = Consent::prefix(user);
+        let prefix = Consent::id_prefix(user);
         let own = self.ids(Consent::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix));
         own.filter_map(|id| Some((Consent::parse(id)?.1, self.of_user::<Consent>(user, id)?)))
     }

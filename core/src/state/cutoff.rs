@@ -94,7 +94,7 @@ impl KnownCutoffs {
     }
 
     /// For an exchanged token: the cutoffs of the original client, and of that client's access to the user's data.
-    pub fn of_origin(&self) -> KnownCutoffs {
+    pub fn for_original_client(&self) -> KnownCutoffs {
         KnownCutoffs(self.0.iter().skip(4).cloned().collect())
     }
 

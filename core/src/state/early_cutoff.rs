@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use super::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, Mark, View};
+use super::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, RevocationMark, View};
 use crate::crdt::{NodeId, ReplicaId};
 use crate::mutants::mutate;
 
@@ -19,12 +19,12 @@ pub(super) fn awaited_author(author: ReplicaId) -> ReplicaId {
 }
 
 /// The mark that is written directly after a cutoff of this subject.
-fn mark_of(subject: CutoffSubject<'_>) -> Option<Mark<'_>> {
+fn mark_for_subject(subject: CutoffSubject<'_>) -> Option<RevocationMark<'_>> {
     match subject {
-        CutoffSubject::Everybody => Some(Mark::Cluster),
-        CutoffSubject::User(user) => Some(Mark::User(user)),
-        CutoffSubject::Client(id) => Some(Mark::App(id)),
-        CutoffSubject::Access { user, client } => Some(Mark::Access { user, client }),
+        CutoffSubject::Everybody => Some(RevocationMark::Cluster),
+        CutoffSubject::User(user) => Some(RevocationMark::User(user)),
+        CutoffSubject::Client(id) => Some(RevocationMark::App(id)),
+        CutoffSubject::Access { user, client } => Some(RevocationMark::Access { user, client }),
         CutoffSubject::Acceptance | CutoffSubject::Mailbox(_) | CutoffSubject::Group(_) => None,
     }
 }
@@ -32,7 +32,7 @@ fn mark_of(subject: CutoffSubject<'_>) -> Option<Mark<'_>> {
 impl View {
     /// Adds a name for each of the subject's cutoffs whose mark may still arrive.
     pub(super) fn with_awaited_marks(&self, subject: CutoffSubject<'_>, mut names: CutoffVector) -> CutoffVector {
-        let Some(mark) = mutate!(EarlyCutoffMisses, mark_of(subject), { None }) else { return names };
+        let Some(mark) = mutate!(EarlyCutoffMisses, mark_for_subject(subject), { None }) else { return names };
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let is_awaited =
             |(author, number): &(ReplicaId, u64)| *author != own && !self.has_mark(mark, *author, *number);
@@ -52,11 +52,11 @@ impl View {
         author: ReplicaId,
     ) -> bool {
         let number = known.0.get(awaited_author(author));
-        number > 0 && mark_of(subject).is_some_and(|mark| self.has_mark(mark, author, number))
+        number > 0 && mark_for_subject(subject).is_some_and(|mark| self.has_mark(mark, author, number))
     }
 
     /// Whether the author of a cutoff has written the mark since. A write counts even after it was replaced.
-    fn has_mark(&self, mark: Mark<'_>, author: ReplicaId, number: u64) -> bool {
+    fn has_mark(&self, mark: RevocationMark<'_>, author: ReplicaId, number: u64) -> bool {
         self.mark_history(mark).iter().any(|op| {
             let names = [op.dot.replica, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..op.dot.replica }];
             names.contains(&author) && op.hlc.0 >= number

@@ -1,4 +1,5 @@
-//! A user's pending change of their own email address, and the sources that manage a profile instead of its user.
+//! Stores users' pending email address changes, and determines whether a profile is managed by its user or by another
+//! source.
 
 use minicbor::{Decode, Encode};
 
@@ -34,7 +35,7 @@ pub struct EmailChange {
     /// When the link expires.
     #[n(4)]
     pub expires: Wall,
-    /// The known cutoffs of [`EmailChange::subjects`], as text.
+    /// The known cutoffs of [`EmailChange::cutoff_subjects`], as text.
     #[n(5)]
     pub known: String,
 }
@@ -50,7 +51,7 @@ pub enum ProfileSource<'a> {
 
 impl EmailChange {
     /// The subjects whose cutoffs invalidate a user's request.
-    pub fn subjects(user: &str) -> [CutoffSubject<'_>; 3] {
+    pub fn cutoff_subjects(user: &str) -> [CutoffSubject<'_>; 3] {
         [CutoffSubject::Everybody, CutoffSubject::User(user), CutoffSubject::Mailbox(user)]
     }
 }
@@ -75,8 +76,11 @@ impl Revocable for (&str, &EmailChange) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, change) = *self;
         require.unexpired(change.expires)?;
-        enforce(Mutant::EmailLinkOutlivesCutoff, require.cutoffs_in(&EmailChange::subjects(user), &change.known))?;
-        require.user(user, change.sub)
+        enforce(
+            Mutant::EmailLinkOutlivesCutoff,
+            require.no_new_cutoffs_from_text(&EmailChange::cutoff_subjects(user), &change.known),
+        )?;
+        require.enabled_user(user, change.sub)
     }
 }
 
@@ -106,7 +110,7 @@ impl View {
         // Older builds wrote no source record, but the subject derives from the account that created the user.
         let is_source = |account: &str| {
             !self.source_records(account, name, sub).is_empty()
-                || sub == Sub::of_upstream(&self.config.cluster, account, None)
+                || sub == Sub::for_upstream_user(&self.config.cluster, account, None)
         };
         let (_, identity) = self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))?;
         self.upstreams().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)

@@ -82,7 +82,7 @@ pub struct EntryValue(Option<Arc<[u8]>>);
 
 impl EntryKind {
     /// The kinds that a build with this configuration reads, a bit each.
-    pub fn known(config: &Config) -> u64 {
+    pub fn known_kinds_mask(config: &Config) -> u64 {
         let known = EntryKind::ALL.iter().filter(|kind| !config.without.entries.contains(&kind.0));
         known.fold(0, |kinds, kind| kinds | kind.bit())
     }
@@ -127,12 +127,12 @@ impl EntryId {
     }
 
     /// The number that distinguishes several values of an entry of an unknown kind; 0 for known kinds.
-    pub(crate) fn slot(self) -> u64 {
+    pub(crate) fn value_slot(self) -> u64 {
         self.slot
     }
 
     /// The range of ids under which the values of this entry are stored.
-    pub fn values(self) -> std::ops::RangeInclusive<EntryId> {
+    pub fn value_id_range(self) -> std::ops::RangeInclusive<EntryId> {
         EntryId { slot: 0, ..self }..=EntryId { slot: u64::MAX, ..self }
     }
 }
@@ -186,12 +186,12 @@ impl Entry for EntryId {
                 names.0.join(&CutoffVector::read(other).unwrap_or_default().0);
                 names.write()
             }
-            EntryKind::REDEMPTION => grant::join(one, other),
-            EntryKind::USER_CODE => user_code::join(one, other),
-            EntryKind::ROTATION => rotation::join(one, other),
-            EntryKind::SESSION_CLIENTS => session_clients::join(one, other),
-            EntryKind::LISTED => session_list::join(one, other),
-            EntryKind::STATEMENT => roster::join(self.id, one, other),
+            EntryKind::REDEMPTION => grant::merge_redemptions(one, other),
+            EntryKind::USER_CODE => user_code::merge_entries(one, other),
+            EntryKind::ROTATION => rotation::merge_entries(one, other),
+            EntryKind::SESSION_CLIENTS => session_clients::merge_entries(one, other),
+            EntryKind::LISTED => session_list::merge_entries(one, other),
+            EntryKind::STATEMENT => roster::merge_entries(self.id, one, other),
             // The other kinds have no values, or the same value on every node. If a newer build gave them another one, the
             // greater value wins, so that all nodes keep the same.
             _ => if one.bytes() >= other.bytes() { one } else { other }.clone(),
@@ -226,7 +226,7 @@ const NAME_BYTES: usize = 32;
 
 impl CutoffVector {
     /// The name of a new cutoff of this replica.
-    pub fn one(replica: ReplicaId, number: u64) -> CutoffVector {
+    pub fn singleton(replica: ReplicaId, number: u64) -> CutoffVector {
         let mut names = VersionVector::new();
         names.raise(replica, number);
         CutoffVector(names)

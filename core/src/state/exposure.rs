@@ -1,5 +1,6 @@
-//! Records which of a user's credentials a lesser role could have chosen: the help desk, or an API token without the
-//! `administrators` grant. Membership in a role group has no effect while the user has such a credential.
+//! Prevents privilege escalation by recording which of a user's credentials a less privileged caller could have
+//! chosen: the help desk, or an API token without the `administrators` grant. Membership in a role group has no
+//! effect while the user has such an exposed credential.
 //!
 //! The record has its own cell, so that it survives when an older build rewrites a credential. It also survives the
 //! user's deletion, because a merge or an import can restore the user with their linked accounts.
@@ -53,14 +54,14 @@ impl Exposure {
     /// The most accounts or addresses that a record lists. Beyond this number, all count as exposed.
     pub const MAX_LISTED: usize = 32;
     /// The entry that stands for all accounts or addresses.
-    pub(crate) const ALL: &str = "*";
+    pub(crate) const WILDCARD: &str = "*";
 
     /// The ID of a user's record. Another user with the same name never overwrites it.
     pub fn id(user: &str, sub: Sub) -> String {
         format!("{user}{SEPARATOR}{sub}")
     }
 
-    pub(super) fn user_of(id: &str) -> &str {
+    pub(super) fn user_from_id(id: &str) -> &str {
         id.split_once(SEPARATOR).map_or(id, |(user, _)| user)
     }
 
@@ -70,7 +71,7 @@ impl Exposure {
 
     /// Whether a lesser role could have chosen this address.
     pub fn has_address(&self, address: &str) -> bool {
-        self.addresses.contains(Self::ALL) || self.addresses.contains(&Self::address_hash(address))
+        self.addresses.contains(Self::WILDCARD) || self.addresses.contains(&Self::address_hash(address))
     }
 
     /// Whether a lesser role may be able to sign in as the user.

@@ -34,11 +34,11 @@ pub struct Enrolments(#[n(0)] pub FactorResets);
 pub struct ResetCounts(#[n(0)] ByteVec);
 
 impl ResetCounts {
-    fn of(names: &CutoffVector) -> ResetCounts {
+    fn from_vector(names: &CutoffVector) -> ResetCounts {
         ResetCounts(names.to_bytes().into())
     }
 
-    fn names(&self) -> CutoffVector {
+    fn to_vector(&self) -> CutoffVector {
         CutoffVector::from_bytes(&self.0).unwrap_or_default()
     }
 }
@@ -72,15 +72,15 @@ impl CollectionValue for Enrolments {
 impl View {
     /// The resets that a factor records if it is written now. `None` if this build does not track resets.
     pub fn known_resets(&self, user: &str, sub: Sub) -> Option<ResetCounts> {
-        self.knows(FactorResets::COLLECTION).then(|| ResetCounts::of(&self.resets(user, sub)))
+        self.knows(FactorResets::COLLECTION).then(|| ResetCounts::from_vector(&self.reset_vector(user, sub)))
     }
 
     /// The user's resets after one more on this node. `None` if this build does not track resets.
     pub fn after_reset(&self, user: &str, sub: Sub) -> Option<FactorResets> {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
-        let mut names = self.known_resets(user, sub)?.names();
+        let mut names = self.known_resets(user, sub)?.to_vector();
         names.0.raise(own, names.0.get(own).saturating_add(1));
-        Some(FactorResets { sub, resets: ResetCounts::of(&names) })
+        Some(FactorResets { sub, resets: ResetCounts::from_vector(&names) })
     }
 
     /// The user's enrolments after one more on this node. `None` if this build does not track resets.
@@ -92,20 +92,20 @@ impl View {
     /// valid until it is removed: ignoring it would let the password alone sign the user in.
     pub(super) fn follows_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
         let is_checked = trigger(Mutant::FactorOutlivesReset, self.knows(FactorResets::COLLECTION));
-        known.filter(|_| is_checked).is_none_or(|known| known.names().0.covers(&self.resets(user, sub).0))
+        known.filter(|_| is_checked).is_none_or(|known| known.to_vector().0.covers(&self.reset_vector(user, sub).0))
     }
 
     /// Whether the user's factors were ever reset, or lost in an import. An enrolment under a policy counts as a reset.
     pub(super) fn has_factor_resets(&self, user: &str, sub: Sub) -> bool {
-        self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.resets(user, sub).0.is_empty()
+        self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.reset_vector(user, sub).0.is_empty()
     }
 
-    fn resets(&self, user: &str, sub: Sub) -> CutoffVector {
+    fn reset_vector(&self, user: &str, sub: Sub) -> CutoffVector {
         let mut names = CutoffVector::default();
         let resets = self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>());
         let enrolments = self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
         for one in resets.chain(enrolments.map(|one| &one.0)) {
-            names.0.join(&one.resets.names().0);
+            names.0.join(&one.resets.to_vector().0);
         }
         names
     }

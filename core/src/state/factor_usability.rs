@@ -1,5 +1,6 @@
-//! Which of a user's passkeys work under the current issuer URL, and what follows for the user. Browsers use a passkey
-//! only on the host for which it was registered, so a new host name makes all existing passkeys unusable.
+//! Determines which of a user's passkeys work under the current issuer URL, and whether the user is locked out as a
+//! result. Browsers use a passkey only on the host for which it was registered, so a new host name makes all existing
+//! passkeys unusable.
 
 use super::{Passkey, View, parent_domains};
 use crate::mutants::{Mutant, trigger};

@@ -1,4 +1,5 @@
-//! The `sub` values that imported users had at their former server, and the record of which user has or had each one.
+//! Stores the `sub` values that imported users had at their previous server, and tracks which user owns or owned each
+//! value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -123,31 +124,33 @@ impl CollectionValue for SubjectOwner {
 }
 
 impl SubjectIndex {
-    pub fn of(cells: &DottedStore<CellId, Value>) -> SubjectIndex {
+    pub fn from_cells(cells: &DottedStore<CellId, Value>) -> SubjectIndex {
         let mut index = SubjectIndex::default();
-        collection(cells, SubjectOwner::COLLECTION).for_each(|(id, cell)| index.note_owners(id, cell));
+        collection_cells(cells, SubjectOwner::COLLECTION).for_each(|(id, cell)| index.index_owners(id, cell));
         index
     }
 
     /// Updates the indexes after a cell changed.
-    pub fn note(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
+    pub fn update_for_cell(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
         match changed.collection {
             SubjectOwner::COLLECTION => {
-                cells.get(changed).into_iter().for_each(|cell| self.note_owners(&changed.id, cell));
+                cells.get(changed).into_iter().for_each(|cell| self.index_owners(&changed.id, cell));
             }
             // Older views share the index, and must not build it for this one: `make_mut` separates them.
             Sub::COLLECTION => {
                 if let Some(users) = Arc::make_mut(&mut self.users).get_mut() {
-                    users.extend(cells.get(changed).into_iter().flat_map(subs).map(|sub| (sub, changed.id.clone())));
+                    users.extend(
+                        cells.get(changed).into_iter().flat_map(decode_subs).map(|sub| (sub, changed.id.clone())),
+                    );
                 }
             }
             _ => {}
         }
     }
 
-    fn note_owners(&mut self, id: &Arc<str>, cell: &Cell<Value>) {
-        if cell.siblings().nth(1).is_some() && owners(cell).any(|one| has_rival(cell, one)) {
-            let users = owners(cell).filter_map(|owner| owner.user.as_deref());
+    fn index_owners(&mut self, id: &Arc<str>, cell: &Cell<Value>) {
+        if cell.siblings().nth(1).is_some() && cell_owners(cell).any(|one| has_other_owner(cell, one)) {
+            let users = cell_owners(cell).filter_map(|owner| owner.user.as_deref());
             self.contested.extend(users.map(|user| (Arc::<str>::from(user), id.clone())));
         }
     }
@@ -182,9 +185,9 @@ impl View {
             return Some(user.map_or(SubjectUse::Deleted, SubjectUse::User));
         }
         let sub = Sub::parse(subject)?;
-        let users = self.aliases.subjects().users.get_or_init(|| {
-            let all = collection(&self.cells, Sub::COLLECTION);
-            all.flat_map(|(user, cell)| subs(cell).map(move |sub| (sub, user.clone()))).collect()
+        let users = self.aliases.subject_index().users.get_or_init(|| {
+            let all = collection_cells(&self.cells, Sub::COLLECTION);
+            all.flat_map(|(user, cell)| decode_subs(cell).map(move |sub| (sub, user.clone()))).collect()
         });
         let first: (Sub, Arc<str>) = (sub, "".into());
         let listed = users.range(first..).take_while(|(other, _)| *other == sub);
@@ -198,7 +201,7 @@ impl View {
     /// A `sub` of this user that another node gave to another user concurrently. Apps could not distinguish the two, so
     /// both count as disabled until one is deleted.
     pub fn contested_subject(&self, user: &str, sub: Sub) -> Option<&str> {
-        let contested = &self.aliases.subjects().contested;
+        let contested = &self.aliases.subject_index().contested;
         if contested.is_empty() || !self.knows(SubjectOwner::COLLECTION) {
             return None;
         }
@@ -206,14 +209,16 @@ impl View {
         let mut ids = contested.range(first..).take_while(|(name, _)| **name == *user).map(|(_, id)| &**id);
         ids.find(|id| {
             let cell = self.cell(SubjectOwner::COLLECTION, id);
-            cell.is_some_and(|cell| owners(cell).any(|owner| owner.matches(user, sub) && has_rival(cell, owner)))
+            cell.is_some_and(|cell| {
+                cell_owners(cell).any(|owner| owner.matches(user, sub) && has_other_owner(cell, owner))
+            })
         })
     }
 
     /// The login names of the users who may have a contested subject, in order. A name may occur several times.
     pub(super) fn possibly_contested(&self, after: &str) -> impl Iterator<Item = &str> + use<'_> {
         let first: (Arc<str>, Arc<str>) = (after.into(), "".into());
-        let (after, listed) = (first.0.clone(), self.aliases.subjects().contested.range(first..));
+        let (after, listed) = (first.0.clone(), self.aliases.subject_index().contested.range(first..));
         listed.filter(move |(user, _)| *user != after).map(|(user, _)| &**user)
     }
 
@@ -241,11 +246,11 @@ impl View {
 
     /// The [`Sub`] of the user with this login name, and those of users who were created concurrently under that name.
     fn stored_subs(&self, user: &str) -> BTreeSet<Sub> {
-        self.cell(Sub::COLLECTION, user).into_iter().flat_map(subs).collect()
+        self.cell(Sub::COLLECTION, user).into_iter().flat_map(decode_subs).collect()
     }
 
     fn owners_of<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a SubjectOwner> + use<'a> {
-        self.cell(SubjectOwner::COLLECTION, id).into_iter().flat_map(owners)
+        self.cell(SubjectOwner::COLLECTION, id).into_iter().flat_map(cell_owners)
     }
 
     fn is_present(&self, owner: &SubjectOwner) -> bool {
@@ -253,7 +258,7 @@ impl View {
     }
 }
 
-fn collection(
+fn collection_cells(
     cells: &DottedStore<CellId, Value>,
     collection: Collection,
 ) -> impl Iterator<Item = (&Arc<str>, &Cell<Value>)> {
@@ -262,15 +267,15 @@ fn collection(
 }
 
 /// Decodes without caching: the index reads every user.
-fn subs(cell: &Cell<Value>) -> impl Iterator<Item = Sub> {
+fn decode_subs(cell: &Cell<Value>) -> impl Iterator<Item = Sub> {
     cell.siblings().filter_map(|sibling| codec::from_cbor(sibling.value.raw()).ok())
 }
 
-fn owners(cell: &Cell<Value>) -> impl Iterator<Item = &SubjectOwner> {
+fn cell_owners(cell: &Cell<Value>) -> impl Iterator<Item = &SubjectOwner> {
     cell.siblings().filter_map(|sibling| sibling.value.read())
 }
 
 /// Whether the cell also names a different or a deleted user.
-fn has_rival(cell: &Cell<Value>, owner: &SubjectOwner) -> bool {
-    trigger(Mutant::SharedSubjectServed, owners(cell).any(|other| other.user != owner.user))
+fn has_other_owner(cell: &Cell<Value>, owner: &SubjectOwner) -> bool {
+    trigger(Mutant::SharedSubjectServed, cell_owners(cell).any(|other| other.user != owner.user))
 }

@@ -181,7 +181,7 @@ impl GeneralKey {
     ];
 
     /// The stored value. A newer release may allow a wider range than this build can enforce.
-    fn stored(&self, settings: &SectionSettings) -> Option<u64> {
+    fn stored_value(&self, settings: &SectionSettings) -> Option<u64> {
         match (settings.values.get(self.name)?, &self.number) {
             (SettingValue::Flag(flag), None) => Some((*flag).into()),
             (SettingValue::Number(number), Some((_, range))) => Some((*number).clamp(*range.start(), *range.end())),
@@ -190,37 +190,37 @@ impl GeneralKey {
     }
 
     /// The stored value, or else the built-in default.
-    pub(super) fn value(&self, settings: Option<&SectionSettings>) -> u64 {
+    pub(super) fn effective_value(&self, settings: Option<&SectionSettings>) -> u64 {
         let default = || self.default.parse().unwrap_or(u64::from(self.default == "true"));
-        settings.and_then(|settings| self.stored(settings)).unwrap_or_else(default)
+        settings.and_then(|settings| self.stored_value(settings)).unwrap_or_else(default)
     }
 
     /// Orders the values of this key; the greatest is the strictest.
-    pub(super) fn rank(&self, settings: &SectionSettings) -> (u64, bool) {
-        let rank = match (self.stricter, self.value(Some(settings))) {
+    pub(super) fn strictness(&self, settings: &SectionSettings) -> (u64, bool) {
+        let rank = match (self.stricter, self.effective_value(Some(settings))) {
             (StricterValue::MoreFrequent, 0) => 0,
             (StricterValue::Less | StricterValue::MoreFrequent, value) => u64::MAX - value,
             (StricterValue::Greater, value) => value,
         };
-        (rank, self.stored(settings).is_some())
+        (rank, self.stored_value(settings).is_some())
     }
 
     /// The stored value, if a member that ignored it would be unsafe.
-    pub(crate) fn restriction(&self, settings: Option<&SectionSettings>) -> Option<u64> {
-        self.stored(settings?).filter(|_| self.stricter == StricterValue::Less)
+    pub(crate) fn restrictive_value(&self, settings: Option<&SectionSettings>) -> Option<u64> {
+        self.stored_value(settings?).filter(|_| self.stricter == StricterValue::Less)
     }
 }
 
 impl BackupSchedule {
     /// Whether a backup is due, given the times of the existing ones. Those from a fast clock do not postpone it.
     pub fn is_due(self, existing: &[Wall], now: Wall) -> bool {
-        !existing.iter().any(|made| *made <= now && now < made.after(self.interval))
+        !existing.iter().any(|created| *created <= now && now < created.after(self.interval))
     }
 
     /// The backups to delete after one was made at `latest`. Those with later times are neither counted nor deleted,
     /// because either clock may have been wrong.
-    pub fn expired(self, existing: &[Wall], latest: Wall) -> Vec<Wall> {
-        let mut past = Vec::from_iter(existing.iter().copied().filter(|made| *made <= latest));
+    pub fn expired_backups(self, existing: &[Wall], latest: Wall) -> Vec<Wall> {
+        let mut past = Vec::from_iter(existing.iter().copied().filter(|created| *created <= latest));
         past.sort();
         past.truncate(past.len().saturating_sub(self.keep));
         past
@@ -233,64 +233,66 @@ impl View {
         self.supports(Capability::GENERAL_SETTINGS).then_some(&section.settings)
     }
 
-    pub(super) fn setting(&self, key: &GeneralKey) -> u64 {
-        key.value(self.general_settings(key))
+    pub(super) fn setting_value(&self, key: &GeneralKey) -> u64 {
+        key.effective_value(self.general_settings(key))
     }
 
-    fn lifetime(&self, key: &GeneralKey, unit_s: u64, own: Duration) -> Duration {
+    fn lifetime_setting(&self, key: &GeneralKey, unit_s: u64, own: Duration) -> Duration {
         let settings = mutate!(ClusterLifetimeIgnored, self.general_settings(key), { None });
-        settings.and_then(|settings| key.stored(settings)).map_or(own, |count| Duration::from_secs(count * unit_s))
+        settings
+            .and_then(|settings| key.stored_value(settings))
+            .map_or(own, |count| Duration::from_secs(count * unit_s))
     }
 
     /// Whether a key is set that every member must enforce.
     pub(super) fn has_general_restrictions(&self) -> bool {
-        GeneralKey::ALL.iter().any(|key| key.restriction(self.general_settings(key)).is_some())
+        GeneralKey::ALL.iter().any(|key| key.restrictive_value(self.general_settings(key)).is_some())
     }
 
     /// Whether users may change their own display name.
     pub fn allows_name_change(&self) -> bool {
-        self.setting(&NAME_CHANGE) != 0
+        self.setting_value(&NAME_CHANGE) != 0
     }
 
     /// Whether users may replace their own email address.
     pub fn allows_email_change(&self) -> bool {
-        self.setting(&EMAIL_CHANGE) != 0
+        self.setting_value(&EMAIL_CHANGE) != 0
     }
 
     /// Whether users are notified when their password or factors change.
     pub(crate) fn notifies_credential_changes(&self) -> bool {
-        self.setting(&NOTIFICATIONS) != 0
+        self.setting_value(&NOTIFICATIONS) != 0
     }
 
     /// The lifetime of a new session.
     pub fn session_ttl(&self) -> Duration {
-        self.lifetime(&SESSION, MINUTE_S, self.config.tokens.session_ttl)
+        self.lifetime_setting(&SESSION, MINUTE_S, self.config.tokens.session_ttl)
     }
 
     /// The lifetime of a new session whose user asked to stay signed in.
     pub fn stay_ttl(&self) -> Duration {
-        self.lifetime(&STAY_SIGNED_IN, DAY_S, self.config.tokens.stay_ttl)
+        self.lifetime_setting(&STAY_SIGNED_IN, DAY_S, self.config.tokens.stay_ttl)
     }
 
     /// The lifetime of a new access token, unless its app sets one.
     pub fn access_ttl(&self) -> Duration {
-        self.lifetime(&ACCESS_TOKEN, MINUTE_S, self.config.tokens.access_ttl)
+        self.lifetime_setting(&ACCESS_TOKEN, MINUTE_S, self.config.tokens.access_ttl)
     }
 
     /// The lifetime of a new grant with the scope `offline_access`. Its last access token expires up to a day later.
     pub fn offline_ttl(&self) -> Duration {
-        Duration::from_secs(self.setting(&OFFLINE_ACCESS) * DAY_S)
+        Duration::from_secs(self.setting_value(&OFFLINE_ACCESS) * DAY_S)
     }
 
     /// The backup schedule; `None` if it is off.
     pub fn backup_schedule(&self) -> Option<BackupSchedule> {
-        let interval = Duration::from_secs(self.setting(&BACKUP_INTERVAL) * HOUR_S);
-        let keep = usize::try_from(self.setting(&BACKUPS_KEPT)).unwrap_or(usize::MAX);
+        let interval = Duration::from_secs(self.setting_value(&BACKUP_INTERVAL) * HOUR_S);
+        let keep = usize::try_from(self.setting_value(&BACKUPS_KEPT)).unwrap_or(usize::MAX);
         (!interval.is_zero()).then_some(BackupSchedule { interval, keep })
     }
 
     /// How long replicated audit entries are kept.
     pub fn audit_retention(&self) -> Duration {
-        Duration::from_secs(self.setting(&AUDIT_RETENTION) * DAY_S)
+        Duration::from_secs(self.setting_value(&AUDIT_RETENTION) * DAY_S)
     }
 }

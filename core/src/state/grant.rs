@@ -48,7 +48,7 @@ impl GrantId {
 }
 
 /// Merges two redemptions. If they differ, the code was reused and the grant is revoked.
-pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
+pub(super) fn merge_redemptions(one: &EntryValue, other: &EntryValue) -> EntryValue {
     if one == other { one.clone() } else { GrantId::revoked_value() }
 }
 
@@ -56,7 +56,7 @@ impl Revocable for GrantId {
     const KIND: CredentialKind = CredentialKind::Grant;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        require.grant(*self)
+        require.unrevoked_grant(*self)
     }
 }
 

@@ -58,7 +58,7 @@ impl Membership {
     }
 
     /// The common prefix of a user's membership IDs.
-    pub fn prefix(user: &str) -> String {
+    pub fn id_prefix(user: &str) -> String {
         format!("{user}{SEPARATOR}")
     }
 
@@ -74,8 +74,8 @@ impl CollectionValue for Group {
 
     fn check(&self) -> Result<(), Invalid> {
         check_text("description", self.description.as_deref().unwrap_or_default(), 1024)?;
-        attributes::check("attributes", self.attributes.as_ref())?;
-        claims::check(self.claims.as_ref(), self.claim_types.as_ref())
+        attributes::validate_attributes("attributes", self.attributes.as_ref())?;
+        claims::validate_claims(self.claims.as_ref(), self.claim_types.as_ref())
     }
 }
 

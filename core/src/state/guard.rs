@@ -1,4 +1,5 @@
-//! Who may change the members of a collection. Every line of [`TABLE`](super::TABLE) names one [`Guard`].
+//! Defines the permissions that are required to change the items of each collection. Every collection declares one
+//! [`Guard`].
 
 use super::attributes::Attributes;
 use super::general_settings::AUDIT_RETENTION;
@@ -54,7 +55,7 @@ fn administrators_if(affects_role: bool) -> &'static [Permission] {
 }
 
 /// All concurrent values of a cell, and the one that replaces them.
-fn versions<'a, T: CollectionValue>(
+fn old_and_new_values<'a, T: CollectionValue>(
     state: &'a View,
     id: &str,
     value: Option<&'a Value>,
@@ -69,13 +70,13 @@ fn affects_role(state: &View, user: &str, group: &str) -> bool {
     state.confers_role(group) || state.has_role(user) && is_in_policy()
 }
 
-pub(super) fn membership(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_membership(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
     administrators_if(Membership::parse(id).is_none_or(|(user, group)| affects_role(state, user, group)))
 }
 
-pub(super) fn group(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_group(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let (before, after) = (state.get::<Group>(id), value.and_then(Value::read::<Group>));
-    let [old, new] = [before, after].map(|group| group.map(Attributes::of_group).unwrap_or_default());
+    let [old, new] = [before, after].map(|group| group.map(Attributes::for_group).unwrap_or_default());
     let is_lookalike = before.is_none() && state.maps_to_role_group(id);
     administrators_if(
         state.confers_role(id) || after.is_some() && (is_lookalike || state.changes_mapped_identity(old, new)),
@@ -83,7 +84,7 @@ pub(super) fn group(state: &View, id: &str, value: Option<&Value>) -> &'static [
 }
 
 /// Deleting an app counts as a change, because a new app with the same ID would be trusted in its place.
-pub(super) fn client(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_client(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let (stored, after) = (state.app_versions(id), value.and_then(Value::read::<Client>));
     let is_remapped = stored.iter().any(|before| remaps_identity(state, Some(*before), after));
     administrators_if(is_remapped || stored.is_empty() && remaps_identity(state, None, after))
@@ -95,12 +96,12 @@ fn remaps_identity(state: &View, before: Option<&Client>, after: Option<&Client>
 }
 
 /// Locking out a compromised account needs no grant.
-pub(super) fn user_status(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    administrators_if(state.has_role(id) && value != Some(&status::denied()))
+pub(super) fn guard_user_status(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(state.has_role(id) && value != Some(&status::denied_value()))
 }
 
 /// Scheduling needs the same permissions as disabling. Postponing and canceling need the same as enabling.
-pub(super) fn offboarding(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_offboarding(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let new = value.and_then(Value::read::<OffboardingSchedule>);
     let extends_access = state.offboarding_schedule(id).is_some_and(|old| new.is_none_or(|new| new.at > old.at));
     administrators_if(extends_access && state.has_role(id))
@@ -109,7 +110,7 @@ pub(super) fn offboarding(state: &View, id: &str, value: Option<&Value>) -> &'st
 /// The names of the fields that [`profile`] guards.
 const GUARDED_FIELDS: [&str; 3] = ["email", "email_verified", "protected"];
 
-pub(super) fn profile(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_profile(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     // Any user could be given the NameID of an administrator's account at the app.
     if value.and_then(Value::read::<Profile>).is_some_and(|after| state.changes_name_id(id, after)) {
         return ADMINISTRATORS;
@@ -122,28 +123,30 @@ pub(super) fn profile(state: &View, id: &str, value: Option<&Value>) -> &'static
     administrators_if(is_remapped || state.has_role(id) && before.map(guarded) != after.map(guarded))
 }
 
-pub(super) fn exposure(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
-    administrators_if(state.has_role(Exposure::user_of(id)))
+pub(super) fn guard_exposure(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    administrators_if(state.has_role(Exposure::user_from_id(id)))
 }
 
 /// A caller who may create a user's link may record it.
-pub(super) fn sent_invitation(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_sent_invitation(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
     if state.has_role(id) { ADMINISTRATORS } else { &[Permission::CreateLinks] }
 }
 
-pub(super) fn passkey(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    administrators_if(versions::<Passkey>(state, id, value).any(|passkey| state.has_role(&passkey.owner)))
+pub(super) fn guard_passkey(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(old_and_new_values::<Passkey>(state, id, value).any(|passkey| state.has_role(&passkey.owner)))
 }
 
-pub(super) fn upstream_identity(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    administrators_if(versions::<UpstreamIdentity>(state, id, value).any(|account| state.has_role(&account.user)))
+pub(super) fn guard_upstream_identity(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(
+        old_and_new_values::<UpstreamIdentity>(state, id, value).any(|account| state.has_role(&account.user)),
+    )
 }
 
-pub(super) fn alias(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_alias(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     // A configuration may still list a deleted user's name with a role, which the name's next owner would receive.
     let is_listed_with_role = |name| {
         let records = state.ownership_ids(ObjectKind::User, name);
-        value.is_some() && records.into_iter().any(|id| ownership(state, id, None) != CHANGE)
+        value.is_some() && records.into_iter().any(|id| guard_ownership(state, id, None) != CHANGE)
     };
     let is_of_role = |(group, name)| state.confers_role(group) || value.is_some() && state.maps_to_role_group(name);
     let of_user =
@@ -152,28 +155,28 @@ pub(super) fn alias(state: &View, id: &str, value: Option<&Value>) -> &'static [
 }
 
 /// A token cannot create or transfer a token. Disabling a former owner edits one.
-pub(super) fn api_token(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_api_token(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let keeps_owner = |new: &ApiToken| state.token_versions(id).any(|old| old.owner.user == new.owner.user);
     if value.and_then(Value::read).is_some_and(keeps_owner) { CHANGE } else { NO_TOKEN }
 }
 
-pub(super) fn app_password(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    if value.is_some() { NO_TOKEN } else { app_password_status(state, id, None) }
+pub(super) fn guard_app_password(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    if value.is_some() { NO_TOKEN } else { guard_app_password_status(state, id, None) }
 }
 
-pub(super) fn app_password_status(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_app_password_status(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
     if state.has_role(AppPassword::user_of(id)) { CHANGE } else { &[Permission::RevokeAppPasswords] }
 }
 
-pub(super) fn section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    let days = AUDIT_RETENTION.value(value.and_then(Value::read::<StoredSection>).map(|it| &it.settings));
-    let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting(&AUDIT_RETENTION);
+pub(super) fn guard_section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let days = AUDIT_RETENTION.effective_value(value.and_then(Value::read::<StoredSection>).map(|it| &it.settings));
+    let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting_value(&AUDIT_RETENTION);
     if trigger(Mutant::RetentionUnguarded, is_shortened) { SHORTER_RETENTION } else { state.section_permissions(id) }
 }
 
 /// A record decides what a later, possibly more privileged, `apply` grants, restores or removes. It therefore needs the
 /// permissions of those changes.
-pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+pub(super) fn guard_ownership(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     mutate!(OwnershipUnguarded, { return CHANGE });
     match Ownership::parse(id) {
         Some((ObjectKind::App, app, _)) if state.get(app).and_then(Client::name_id_claim).is_some() => ADMINISTRATORS,
@@ -189,7 +192,7 @@ pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'stat
         Some((ObjectKind::User, user, _)) => {
             let guarded = |record| guarded_part(state, user, record);
             let (mut before, after) =
-                (versions(state, id, None).map(guarded), value.and_then(Value::read).and_then(guarded));
+                (old_and_new_values(state, id, None).map(guarded), value.and_then(Value::read).and_then(guarded));
             administrators_if(before.next().flatten() != after || before.any(|concurrent| concurrent != after))
         }
         None => NO_TOKEN,
@@ -200,23 +203,23 @@ pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'stat
 fn changes_recorded_identity(state: &View, kind: ObjectKind, id: &str, value: Option<&Value>) -> bool {
     let absent = Ownership::default();
     let after = value.and_then(Value::read::<Ownership>).unwrap_or(&absent);
-    let mut stored = Vec::from_iter(versions::<Ownership>(state, id, None));
+    let mut stored = Vec::from_iter(old_and_new_values::<Ownership>(state, id, None));
     if stored.is_empty() {
         stored.push(&absent);
     }
     stored.into_iter().any(|before| match kind {
         ObjectKind::App => {
-            let [old, new] = [before, after].map(Ownership::applied::<Client>);
+            let [old, new] = [before, after].map(Ownership::last_applied::<Client>);
             remaps_identity(state, old.as_ref(), new.as_ref())
         }
         ObjectKind::User => {
-            let [old, new] = [before, after].map(|it| it.applied::<Profile>().unwrap_or_default());
+            let [old, new] = [before, after].map(|it| it.last_applied::<Profile>().unwrap_or_default());
             state.name_id_claims().any(|claim| old.claim_values(claim) != new.claim_values(claim))
                 || state.changes_mapped_identity(Attributes::of_user(&old), Attributes::of_user(&new))
         }
         ObjectKind::Group => {
-            let [old, new] = [before, after].map(|it| it.applied::<Group>().unwrap_or_default());
-            state.changes_mapped_identity(Attributes::of_group(&old), Attributes::of_group(&new))
+            let [old, new] = [before, after].map(|it| it.last_applied::<Group>().unwrap_or_default());
+            state.changes_mapped_identity(Attributes::for_group(&old), Attributes::for_group(&new))
         }
         ObjectKind::Scope | ObjectKind::Settings => false,
     })
@@ -226,7 +229,7 @@ fn changes_recorded_identity(state: &View, kind: ObjectKind, id: &str, value: Op
 fn guarded_part(state: &View, user: &str, record: &Ownership) -> Option<Ownership> {
     let mut part = Ownership { listed_as: None, ..record.clone() };
     part.applied.get_or_insert_default();
-    if let Some(Profile { email, email_verified, protected, .. }) = record.applied() {
+    if let Some(Profile { email, email_verified, protected, .. }) = record.last_applied() {
         part.set_applied(&Profile { email, email_verified, protected, ..Profile::default() });
     }
     part.fields.retain(|field| GUARDED_FIELDS.contains(&field.as_str()));

@@ -41,7 +41,7 @@ fn counter_id(collection: Collection, key: &str) -> String {
 
 impl View {
     /// How many groups or apps with this key were deleted since the cluster's first import, if any.
-    pub(crate) fn deletions(&self, collection: Collection, key: &str) -> Option<u32> {
+    pub(crate) fn deletion_count(&self, collection: Collection, key: &str) -> Option<u32> {
         let versions = self.cell(ImportMarker::COLLECTION, &counter_id(collection, key))?.siblings();
         versions.filter_map(|version| version.value.read::<ImportMarker>()?.deletions).max()
     }
@@ -53,7 +53,7 @@ impl View {
             return None;
         }
         self.value(*collection, id).and(self.ids(ImportMarker::COLLECTION, "").next())?;
-        let deletions = Some(self.deletions(*collection, id).unwrap_or_default().saturating_add(1));
+        let deletions = Some(self.deletion_count(*collection, id).unwrap_or_default().saturating_add(1));
         let counter = Value::of(&ImportMarker { deletions, ..ImportMarker::default() }).ok()?;
         Some((CellId::of::<ImportMarker>(counter_id(*collection, id)), counter))
     }

@@ -1,5 +1,6 @@
-//! What imported authenticator apps and passkeys need beyond the cells of native ones. Each supplements a native cell,
-//! which determines whether the factor is valid. A build that ignores the supplement still demands the factor.
+//! Stores additional data for imported authenticator apps and passkeys. Each record supplements the factor's ordinary
+//! cell, which determines whether the factor is valid. A build that ignores the additional data still requires the
+//! factor.
 
 use std::fmt;
 
@@ -88,11 +89,11 @@ impl TotpKey {
 impl PasskeyHandle {
     /// The ID of a passkey's cell. Passkeys with the same relying party ID share a prefix.
     pub fn id(passkey: &Passkey) -> String {
-        let prefix = PasskeyHandle::prefix(passkey.rp_id.as_deref().unwrap_or_default());
+        let prefix = PasskeyHandle::id_prefix(passkey.rp_id.as_deref().unwrap_or_default());
         format!("{prefix}{}", Passkey::id(&passkey.owner, &passkey.credential))
     }
 
-    fn prefix(rp_id: &str) -> String {
+    fn id_prefix(rp_id: &str) -> String {
         format!("{} ", URL_SAFE_NO_PAD.encode(&Sha256::digest(rp_id)[..9]))
     }
 }
@@ -161,7 +162,7 @@ impl View {
     pub fn imported_rp_ids(&self) -> Vec<String> {
         let Some((host, _)) = uri::domain_and_origin(&self.config.issuer) else { return Vec::new() };
         let is_used = |domain: &&str| {
-            let prefix = PasskeyHandle::prefix(domain);
+            let prefix = PasskeyHandle::id_prefix(domain);
             self.ids(PasskeyHandle::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix))
         };
         parent_domains(&host).filter(is_used).map(str::to_owned).collect()

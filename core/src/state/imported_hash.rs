@@ -56,7 +56,7 @@ impl ImportedPassword {
 
 impl ImportedSecret {
     /// The value to look for in the [`ClientSecret`], given the SHA-256 of a presented secret.
-    pub(crate) fn resolve(&self, presented: [u8; 32]) -> [u8; 32] {
+    pub(crate) fn resolve_hash(&self, presented: [u8; 32]) -> [u8; 32] {
         let is_imported = self.upgraded.is_some_and(|upgraded| upgraded.ct_eq(&presented).into());
         if is_imported { self.reference } else { presented }
     }
@@ -75,7 +75,7 @@ impl HashCursor {
     /// The foreign hashes that were written after this position, even if their credentials have not arrived. `None`
     /// if the view does not include the position, as after a restore.
     pub(crate) fn later_hashes<'a>(&'a self, view: &'a View) -> Option<impl Iterator<Item = &'a str>> {
-        let cells = view.cells.vector().covers(&self.0).then(|| view.cells.uncovered(&self.0))?;
+        let cells = view.cells.vector().covers(&self.0).then(|| view.cells.uncovered_keys(&self.0))?;
         let cells = cells.into_iter().filter(|cell| cell.collection == ImportedPassword::COLLECTION);
         let imported = cells.filter_map(|cell| view.get::<ImportedPassword>(&cell.id));
         Some(imported.filter(|imported| !imported.is_upgraded).map(|imported| imported.hash.as_str()))

@@ -12,8 +12,8 @@ use sha2::{Digest, Sha256};
 
 use super::text::{check_name, check_text};
 use super::{
-    Collection, CollectionValue, CredentialKind, CutoffSubject, CutoffVector, Group, KnownWrites, Mark, Rejection,
-    Requirements, Revocable, Sub, Validity, View, status,
+    Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
+    KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
 };
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
@@ -131,7 +131,7 @@ impl UserInvitation {
     }
 
     /// By how many accounts this number of uses exceeds the limit. Only concurrent uses can cause an excess.
-    pub fn excess(&self, uses: usize) -> usize {
+    pub fn excess_uses(&self, uses: usize) -> usize {
         uses.saturating_sub(self.max_uses as usize)
     }
 }
@@ -179,13 +179,16 @@ impl Revocable for (&str, &UserInvitation) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (id, invitation) = *self;
-        enforce(Mutant::InvitationOutlivesRevocation, require.mark(Mark::Invitation(id), &KnownWrites::default()))?;
+        enforce(
+            Mutant::InvitationOutlivesRevocation,
+            require.unchanged_mark(RevocationMark::Invitation(id), &KnownWrites::default()),
+        )?;
         require.unexpired(invitation.expires)?;
-        require.cutoff(CutoffSubject::Everybody, &invitation.cutoffs)?;
+        require.no_new_cutoff(CutoffSubject::Everybody, &invitation.cutoffs)?;
         let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
             return Ok(());
         };
-        require.administrator(user, *sub)?;
+        require.enabled_administrator(user, *sub)?;
         enforce(Mutant::InvitationOutlivesRole, require.creator_role(user, role))?;
         enforce(
             Mutant::InvitationOutlivesDisabling,
@@ -205,7 +208,10 @@ impl Revocable for PresetGroup<'_> {
     const KIND: CredentialKind = CredentialKind::UserInvitation;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        enforce(Mutant::InvitationGrantsRecreatedGroup, require.cutoff(CutoffSubject::Group(self.group), self.known))
+        enforce(
+            Mutant::InvitationGrantsRecreatedGroup,
+            require.no_new_cutoff(CutoffSubject::Group(self.group), self.known),
+        )
     }
 }
 
@@ -221,9 +227,9 @@ impl View {
     pub fn invitation_status(&self, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationStatus {
         let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
         match self.recorded_validity(&(id, invitation), now) {
-            Err(Rejection::Revoked) if self.is_denied(status::INVITATIONS, id) => InvitationStatus::Revoked,
+            Err(CredentialRejection::Revoked) if self.is_denied(status::INVITATIONS, id) => InvitationStatus::Revoked,
             _ if trigger(Mutant::InvitationLimitIgnored, is_used_up()) => InvitationStatus::UsedUp,
-            Err(Rejection::Expired) => InvitationStatus::Expired,
+            Err(CredentialRejection::Expired) => InvitationStatus::Expired,
             Err(_) => InvitationStatus::Invalidated,
             Ok(()) => InvitationStatus::Open,
         }

@@ -9,7 +9,7 @@ use super::text::{check_https_url, check_redirect_uri, check_texts};
 use super::{Capability, Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
-use crate::uri::{self, Components};
+use crate::uri::{self, UriComponents};
 
 /// The most realms in the settings.
 const MAX_REALMS: usize = 16;
@@ -203,8 +203,8 @@ impl Client {
 /// Checks a redirect URI that contains `*`. Only the end of a web address's path may be left open.
 pub(crate) fn check_wildcard_uri(field: &'static str, pattern: &str) -> Result<(), Invalid> {
     let is_prefix = |prefix: &&str| {
-        let is_web = |url: Components<'_>| url.default_port().is_some() && url.path.ends_with('/');
-        !prefix.contains(['*', '?']) && Components::parse(prefix).is_some_and(is_web)
+        let is_web = |url: UriComponents<'_>| url.default_port().is_some() && url.path.ends_with('/');
+        !prefix.contains(['*', '?']) && UriComponents::parse(prefix).is_some_and(is_web)
     };
     match pattern.strip_suffix('*').filter(is_prefix) {
         Some(prefix) => check_redirect_uri(field, prefix, true),

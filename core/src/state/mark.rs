@@ -16,7 +16,7 @@ const MAX_REPLACED: usize = 8;
 
 /// What the writes of a mark record.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mark<'a> {
+pub(crate) enum RevocationMark<'a> {
     /// Everything in the cluster was revoked.
     Cluster,
     /// A user was signed out everywhere.
@@ -37,88 +37,97 @@ pub(crate) enum Mark<'a> {
     Invitation(&'a str),
 }
 
-impl<'a> Mark<'a> {
+impl<'a> RevocationMark<'a> {
     /// The marks that revoke a user's credentials.
-    pub fn of_user(user: &'a str) -> [Mark<'a>; 2] {
-        [Mark::Cluster, Mark::User(user)]
+    pub fn of_user(user: &'a str) -> [RevocationMark<'a>; 2] {
+        [RevocationMark::Cluster, RevocationMark::User(user)]
     }
 
     /// The marks that revoke a user's credentials for one app.
-    pub fn of_access(user: &'a str, client: &'a str) -> [Mark<'a>; 4] {
-        [Mark::Cluster, Mark::App(client), Mark::User(user), Mark::Access { user, client }]
+    pub fn of_access(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
+        [
+            RevocationMark::Cluster,
+            RevocationMark::App(client),
+            RevocationMark::User(user),
+            RevocationMark::Access { user, client },
+        ]
     }
 
     /// The collection and the ID of the mark's cell.
     pub fn cell(self) -> (Collection, Cow<'a, str>) {
         match self {
-            Mark::Cluster => (status::API_TOKENS, ALL_TOKENS.into()),
-            Mark::User(user) | Mark::AppPasswords(user) => (status::APP_PASSWORDS, user.into()),
-            Mark::Access { user, client } => (status::APP_PASSWORDS, AppPassword::cell_id(user, client).into()),
+            RevocationMark::Cluster => (status::API_TOKENS, ALL_TOKENS.into()),
+            RevocationMark::User(user) | RevocationMark::AppPasswords(user) => (status::APP_PASSWORDS, user.into()),
+            RevocationMark::Access { user, client } => {
+                (status::APP_PASSWORDS, AppPassword::cell_id(user, client).into())
+            }
             // No app has an empty ID, so this revokes nothing of a user who is concurrently created with the name.
-            Mark::FormerName(user) => Mark::Access { user, client: "" }.cell(),
-            Mark::UserStatus(user) => (status::USERS, user.into()),
-            Mark::App(id) => (status::CLIENTS, id.into()),
-            Mark::ApiToken(id) => (status::API_TOKENS, id.into()),
-            Mark::Invitation(id) => (status::INVITATIONS, id.into()),
+            RevocationMark::FormerName(user) => RevocationMark::Access { user, client: "" }.cell(),
+            RevocationMark::UserStatus(user) => (status::USERS, user.into()),
+            RevocationMark::App(id) => (status::CLIENTS, id.into()),
+            RevocationMark::ApiToken(id) => (status::API_TOKENS, id.into()),
+            RevocationMark::Invitation(id) => (status::INVITATIONS, id.into()),
         }
     }
 
     /// The writes of this mark that a value in its cell stands for. See [`View::app_passwords_mark`].
-    fn writes(self, sibling: Sibling<&Value>) -> Vec<Dot> {
-        let replaced =
-            matches!(self, Mark::User(_)).then(|| codec::from_cbor::<KnownWrites>(sibling.value.raw()).ok());
+    fn recorded_writes(self, sibling: Sibling<&Value>) -> Vec<Dot> {
+        let replaced = matches!(self, RevocationMark::User(_))
+            .then(|| codec::from_cbor::<KnownWrites>(sibling.value.raw()).ok());
         replaced.flatten().map_or_else(|| vec![sibling.dot], |replaced| replaced.dots())
     }
 }
 
 impl View {
     /// The writes of a mark that a new credential records.
-    pub(crate) fn known_writes(&self, mark: Mark<'_>) -> KnownWrites {
-        KnownWrites::of(self.mark_values(mark).flat_map(|sibling| mark.writes(sibling)))
+    pub(crate) fn known_writes(&self, mark: RevocationMark<'_>) -> KnownWrites {
+        KnownWrites::from_dots(self.mark_values(mark).flat_map(|sibling| mark.recorded_writes(sibling)))
     }
 
     /// Like [`View::known_writes`], for several marks.
-    pub(crate) fn known_marks(&self, marks: &[Mark<'_>]) -> Vec<KnownWrites> {
-        let known = |mark: &Mark<'_>| self.known_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark));
-        marks.iter().map(|mark| KnownWrites::of(known(mark))).collect()
+    pub(crate) fn known_marks(&self, marks: &[RevocationMark<'_>]) -> Vec<KnownWrites> {
+        let known = |mark: &RevocationMark<'_>| {
+            self.known_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark))
+        };
+        marks.iter().map(|mark| KnownWrites::from_dots(known(mark))).collect()
     }
 
     /// The latest writes that are no longer live, but that a concurrent [`View::app_passwords_mark`] can preserve.
-    fn replaced_writes(&self, mark: Mark<'_>) -> Vec<Dot> {
-        let Mark::User(_) = mark else { return Vec::new() };
+    fn replaced_writes(&self, mark: RevocationMark<'_>) -> Vec<Dot> {
+        let RevocationMark::User(_) = mark else { return Vec::new() };
         let mut replaced: Vec<_> = self.mark_history(mark).iter().filter(|op| op.value.is_none()).collect();
         replaced.sort_unstable_by_key(|op| op.hlc);
         replaced.iter().rev().take(MAX_REPLACED).map(|op| op.dot).collect()
     }
 
-    /// The value that revokes only a user's app passwords. Older builds read one cell for [`Mark::AppPasswords`] and
-    /// [`Mark::User`], so the value preserves the writes of the latter, which it replaces.
+    /// The value that revokes only a user's app passwords. Older builds read one cell for [`RevocationMark::AppPasswords`] and
+    /// [`RevocationMark::User`], so the value preserves the writes of the latter, which it replaces.
     pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
-        Value::from_bytes(&codec::to_cbor(&self.known_writes(Mark::User(user)))[..])
+        Value::from_bytes(&codec::to_cbor(&self.known_writes(RevocationMark::User(user)))[..])
     }
 
-    pub(super) fn is_mark_known(&self, mark: Mark<'_>, known: &KnownWrites) -> bool {
+    pub(super) fn is_mark_known(&self, mark: RevocationMark<'_>, known: &KnownWrites) -> bool {
         let mut writes = self.known_writes(mark).dots().into_iter();
         match mark {
             // A preserved write can be older than the one that the credential records for its author. A forged
             // record can therefore escape this mark, but not the cluster's.
-            Mark::User(_) => writes
+            RevocationMark::User(_) => writes
                 .all(|write| known.dots().iter().any(|dot| dot.replica == write.replica && dot.seq >= write.seq)),
-            _ => known.include(writes),
+            _ => known.includes_all(writes),
         }
     }
 
-    pub(super) fn is_marked_after(&self, mark: Mark<'_>, issued: Wall) -> bool {
-        self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.writes(sibling).is_empty())
+    pub(super) fn is_marked_after(&self, mark: RevocationMark<'_>, issued: Wall) -> bool {
+        self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.recorded_writes(sibling).is_empty())
     }
 
     /// The latest write of each replica, including replaced ones.
-    pub(super) fn mark_history(&self, mark: Mark<'_>) -> &[Op<Value>] {
+    pub(super) fn mark_history(&self, mark: RevocationMark<'_>) -> &[Op<Value>] {
         let (collection, id) = mark.cell();
         self.cell(collection, &id).map_or(&[], Cell::ops)
     }
 
-    fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
+    fn mark_values(&self, mark: RevocationMark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
         let (collection, id) = mark.cell();
         self.cell(collection, &id).into_iter().flat_map(Cell::siblings)
     }

@@ -7,7 +7,7 @@ use crate::config::MAX_MCP_CLIENT_ID_BYTES;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
-use crate::uri::{self, Components};
+use crate::uri::{self, UriComponents};
 
 /// The beginning of a client ID that contains the client's registration.
 pub(crate) const MCP_REGISTRATION_PREFIX: &str = "mcp.";
@@ -41,7 +41,7 @@ pub enum McpClientKind {
 
 impl McpClientKind {
     /// The kind that the form of a client ID indicates.
-    pub fn of(id: &str) -> Option<McpClientKind> {
+    pub fn from_client_id(id: &str) -> Option<McpClientKind> {
         let kinds = [("https://", McpClientKind::Document), (MCP_REGISTRATION_PREFIX, McpClientKind::Registration)];
         let (_, kind) = kinds.into_iter().find(|(prefix, _)| id.starts_with(prefix))?;
         (id.len() <= MAX_MCP_CLIENT_ID_BYTES && id.bytes().all(|byte| byte.is_ascii_graphic())).then_some(kind)
@@ -63,7 +63,7 @@ pub(crate) fn is_mcp_client_key(text: &str) -> bool {
 /// default port and the trailing slash, and some keep the query of the URL that they connect to. `None` unless the text
 /// is an http or https URL without a fragment.
 pub fn canonical_mcp_resource(url: &str) -> Option<String> {
-    let url = uri::normalized(url).filter(|url| !url.contains('#'))?;
+    let url = uri::normalize_url(url).filter(|url| !url.contains('#'))?;
     Some(url.split('?').next()?.trim_end_matches('/').to_owned())
 }
 
@@ -95,8 +95,8 @@ fn matches_url(entry: &str, url: &str) -> bool {
     if entry.contains(":/") {
         return uri::are_equivalent(entry, url);
     }
-    let url = uri::normalized(url).unwrap_or_default();
-    let Some(host) = Components::parse(&url).and_then(|url| url.host) else { return false };
+    let url = uri::normalize_url(url).unwrap_or_default();
+    let Some(host) = UriComponents::parse(&url).and_then(|url| url.host) else { return false };
     let host = host.trim_end_matches('.');
     match entry.strip_prefix('*') {
         Some(domain) => host.ends_with(domain),
@@ -150,7 +150,7 @@ impl View {
     /// All profiles of an app: more than one after concurrent edits without a history. The later must not lift a block.
     pub(crate) fn concurrent_profiles<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a Client> + use<'a> {
         let siblings = self.cell(Client::COLLECTION, id).into_iter().flat_map(Cell::siblings);
-        let merged = self.merged(Client::COLLECTION, id);
+        let merged = self.merged_value(Client::COLLECTION, id);
         siblings
             .filter(move |_| merged.is_none())
             .map(|sibling| sibling.value)
@@ -161,6 +161,6 @@ impl View {
     /// The kind of an MCP client without a stored profile. An app with the same ID takes precedence, even a deleted one.
     pub fn unstored_client(&self, id: &str) -> Option<McpClientKind> {
         let is_stored = || self.value(Client::COLLECTION, id).is_some() || self.is_denied(status::CLIENTS, id);
-        McpClientKind::of(id).filter(|_| self.has_mcp_servers() && !is_stored())
+        McpClientKind::from_client_id(id).filter(|_| self.has_mcp_servers() && !is_stored())
     }
 }

@@ -111,7 +111,7 @@ impl DataKey {
 
 impl View {
     /// Describes a lookup for a newer value of `key` than this view has.
-    pub fn newer(&self, key: DataKey) -> MissingData {
+    pub fn newer_lookup(&self, key: DataKey) -> MissingData {
         let quorum = match key {
             DataKey::TokenKey(_) | DataKey::WrappingKey(_) => LookupQuorum::AtLeastOne,
             DataKey::Consent(_) => LookupQuorum::None, // The user can be asked again.
@@ -122,19 +122,19 @@ impl View {
 
     /// Asks for something that an authentic credential refers to. If this node has never received it, a peer must
     /// answer.
-    pub(crate) fn referenced(&self, key: DataKey) -> MissingData {
-        let wanted = self.newer(key);
+    pub(crate) fn reference_lookup(&self, key: DataKey) -> MissingData {
+        let wanted = self.newer_lookup(key);
         if wanted.seen == Hlc::default() { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted }
     }
 
     /// Describes a lookup for newer data on a user's access to an app, so that a user who has just joined a group is
     /// not rejected.
-    pub fn newer_use(&self, user: &str, client: &str) -> MissingData {
-        self.newer(DataKey::Use { user: user.to_owned(), client: client.to_owned() })
+    pub fn app_access_lookup(&self, user: &str, client: &str) -> MissingData {
+        self.newer_lookup(DataKey::Use { user: user.to_owned(), client: client.to_owned() })
     }
 
     /// Returns true if this view has a newer value than the one that was known when peers were asked.
-    pub fn has(&self, wanted: &MissingData) -> bool {
+    pub fn has_newer(&self, wanted: &MissingData) -> bool {
         match &wanted.thing {
             DataKey::Client(_)
             | DataKey::User(_)
@@ -152,7 +152,7 @@ impl View {
     }
 
     fn last_modified(&self, key: &DataKey) -> Hlc {
-        let touched = |collection, id: &str| Some(self.cell(collection, id)?.touched());
+        let touched = |collection, id: &str| Some(self.cell(collection, id)?.last_modified());
         let latest = match key {
             DataKey::Client(id)
             | DataKey::User(id)
@@ -163,7 +163,7 @@ impl View {
             | DataKey::Invitation(id)
             | DataKey::Identity(id) => key.collections().iter().filter_map(|one| touched(*one, id)).max(),
             DataKey::Use { user, client } => {
-                let groups = Membership::prefix(user);
+                let groups = Membership::id_prefix(user);
                 let groups = self.ids(Membership::COLLECTION, &groups).take_while(|id| id.starts_with(&groups));
                 let denial = self.user(user).map(|user| AppDenial::id(user.sub, client));
                 let rules = [

@@ -105,7 +105,7 @@ pub use cell_id::CellId;
 pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_CLAIM_MAPPINGS};
 pub use claims::{ClaimTypes, Claims, CustomClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};
-pub use client_auth::{ClientAuthMethod, ClientSecret, FormerSecret, SharedSecrets};
+pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
 pub use collection::{
     COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudCollection, CrudOperations, Release,
     schema_of,
@@ -136,13 +136,13 @@ pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInv
 pub use issuer::TrustedIssuer;
 pub(crate) use keycloak::check_wildcard_uri;
 pub use keycloak::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, RealmEndpoint};
-pub(crate) use mark::Mark;
+pub(crate) use mark::RevocationMark;
 pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
 pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
-pub use merge::{Conflict, ConflictVersion, MergeIndex};
+pub use merge::{ConflictVersion, EditConflict, MergeIndex};
 pub(crate) use merge::{Editable, keep_protective_changes};
 pub use missing_data::{DataKey, LookupQuorum, MissingData};
-pub use naming::{Claimant, NameCollision, NameFault};
+pub use naming::{NameClaimError, NameClaimant, NameCollision};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
 pub use offboarding::{AppSessionEnd, CleanupApp, OffboardingRecord, OffboardingSchedule};
@@ -156,19 +156,19 @@ pub use replay_cache::{ReplayCache, ReplayStatus};
 pub(crate) use roles::RoleGroupConflict;
 pub use roles::RoleGroups;
 pub use roster::{Roster, Statement, StatementKind};
-pub use rotation::{Rotation, TAG_BYTES};
+pub use rotation::{RefreshRotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};
 pub use scope::Scope;
 pub use search::UserRange;
 pub use sent_invitation::{InvitationDelivery, SentInvitation};
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
-pub use session_list::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_entry_id, listed_until};
+pub use session_list::{ListedApp, ListedSession, MAX_LISTED, RefreshTokenListing, list_entry_id, listed_until};
 pub use settings::{
     MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
 };
 pub use settings_index::SettingsIndex;
 pub use settings_merge::MergedSection;
-pub use site::{AppOrigin, SiteFault, SiteOrigin, normalized_origin};
+pub use site::{AppOrigin, SiteLookupError, SiteOrigin, normalized_origin};
 pub use subject_salt::SubjectSalt;
 pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;
@@ -177,14 +177,17 @@ pub use user_code::{DeviceRequest, UserCode};
 pub use user_index::UserIndex;
 pub use user_lookup::UserNameIndex;
 pub use validity::CredentialKind;
-pub(crate) use validity::{Rejection, Requirements, Revocable, Validity};
+pub(crate) use validity::{CredentialRejection, Requirements, Revocable, Validity};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DataKey as Thing, DenialReason as Barred, MissingData as Wanted, StatementKind as Word};
+pub use self::{
+    DataKey as Thing, DenialReason as Barred, MissingData as Wanted, PreviousSecret as FormerSecret,
+    RefreshRotation as Rotation, RefreshTokenListing as AppLine, SiteLookupError as SiteFault, StatementKind as Word,
+};
 
 // Released names.
 #[doc(hidden)]

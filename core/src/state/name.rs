@@ -11,7 +11,8 @@ use crate::fault::Invalid;
 
 /// The maximum length of an email address (RFC 5321, section 4.5.3.1.3, without the angle brackets).
 const MAX_EMAIL_BYTES: usize = 254;
-/// The most rounds of normalization. One rule can make another one apply, but not many times; a test checks this for all characters.
+/// The maximum number of normalization passes. One rule can make another one apply, but not many times; a test checks
+/// this for all characters.
 const MAX_STEPS: usize = 8;
 
 /// The normalized form by which names are compared (RFC 8265, section 3.3, for names that may have spaces): half-width and full-width

@@ -1,4 +1,4 @@
-//! The custom claims by which SAML apps identify users.
+//! Looks up and checks the custom claims that SAML apps use as a user's `NameID`.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ impl View {
     /// All users' values of a claim, normalized like usernames. This reads every profile, including concurrent versions.
     pub(crate) fn claim_values_in_use(&self, claim: &str) -> BTreeSet<String> {
         let mut values = BTreeSet::new();
-        for (_, cell) in self.profiles(&UserRange::after("")) {
+        for (_, cell) in self.profile_cells(&UserRange::after("")) {
             for version in cell.siblings() {
                 has_value(version.value.raw(), claim, |value| {
                     values.insert(normalize_name(value));
@@ -55,7 +55,7 @@ impl View {
     pub(crate) fn is_claim_of_another(&self, claim: &str, value: &str, user: &str) -> bool {
         let wanted = normalize_name(value);
         let is_same = |other: &str| normalize_name(other) == wanted;
-        self.profiles(&UserRange::after("")).any(|(other, cell)| {
+        self.profile_cells(&UserRange::after("")).any(|(other, cell)| {
             // Decoded profiles stay in memory, so only candidates are decoded.
             **other != *user
                 && cell.siblings().any(|it| has_value(it.value.raw(), claim, is_same).unwrap_or(true))

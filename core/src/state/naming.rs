@@ -9,14 +9,14 @@ use unicode_normalization::char::is_combining_mark;
 use super::name::{check_visible, is_same_name, new_login_name, normalize_name};
 use super::text::check_name;
 use super::{
-    AppRule, CollectionValue, Credential, Group, Mark, Membership, Namespace, Profile, Sub, UserRange,
+    AppRule, CollectionValue, Credential, Group, Membership, Namespace, Profile, RevocationMark, Sub, UserRange,
     UsersFileMarker, View, status,
 };
 use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
 
 /// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
-const RESERVED: &[&str] = &[
+const RESERVED_USERNAMES: &[&str] = &[
     "abuse",
     "admin",
     "administrator",
@@ -39,7 +39,7 @@ const PUNCTUATION: [char; 4] = ['.', '-', '_', '\''];
 
 /// Who chooses a name, which determines how strictly it is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claimant<'a> {
+pub enum NameClaimant<'a> {
     /// An administrator who types the name.
     Administrator,
     /// An import, a configuration, a group mapping, a recipe or a script. Rules and policies may depend on the exact
@@ -59,7 +59,7 @@ pub enum Claimant<'a> {
 
 /// Why a name cannot be claimed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NameFault {
+pub enum NameClaimError {
     /// The name is in use or reserved, in this spelling.
     Taken(Namespace, String),
     /// The name is not acceptable.
@@ -97,15 +97,15 @@ impl NameCollision {
     }
 }
 
-impl From<Invalid> for NameFault {
-    fn from(invalid: Invalid) -> NameFault {
-        NameFault::Invalid(invalid)
+impl From<Invalid> for NameClaimError {
+    fn from(invalid: Invalid) -> NameClaimError {
+        NameClaimError::Invalid(invalid)
     }
 }
 
-impl Claimant<'_> {
-    fn owns(self, key: &str) -> bool {
-        self == Claimant::Rename(key)
+impl NameClaimant<'_> {
+    fn owns_key(self, key: &str) -> bool {
+        self == NameClaimant::Rename(key)
     }
 }
 
@@ -114,11 +114,16 @@ impl View {
     ///
     /// # Errors
     /// If the name is malformed, or not available to this claimant.
-    pub fn claim_name(&self, namespace: Namespace, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
+    pub fn claim_name(
+        &self,
+        namespace: Namespace,
+        typed: &str,
+        by: NameClaimant<'_>,
+    ) -> Result<String, NameClaimError> {
         match (namespace, by) {
             // An owner can always return to its key, even if that is not normalized or collides with another.
-            (Namespace::Users, Claimant::Rename(key)) if is_same_name(typed, key) => Ok(key.to_owned()),
-            (Namespace::Groups, Claimant::Rename(key)) if typed == key => Ok(key.to_owned()),
+            (Namespace::Users, NameClaimant::Rename(key)) if is_same_name(typed, key) => Ok(key.to_owned()),
+            (Namespace::Groups, NameClaimant::Rename(key)) if typed == key => Ok(key.to_owned()),
             (Namespace::Users, _) => self.claim_username(typed, by),
             (Namespace::Groups, _) => self.check_group_name(typed, by).map(|()| typed.to_owned()),
         }
@@ -144,41 +149,44 @@ impl View {
         namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
     }
 
-    fn claim_username(&self, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
-        if let Some(key) = self.key_namesake(typed).filter(|key| !by.owns(key)) {
-            return Err(NameFault::Taken(Namespace::Users, key.to_string()));
+    fn claim_username(&self, typed: &str, by: NameClaimant<'_>) -> Result<String, NameClaimError> {
+        if let Some(key) = self.user_with_same_key(typed).filter(|key| !by.owns_key(key)) {
+            return Err(NameClaimError::Taken(Namespace::Users, key.to_string()));
         }
         let name = normalize_name(typed);
-        if self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns(key)) {
-            return Err(NameFault::Taken(Namespace::Users, name));
+        if self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns_key(key)) {
+            return Err(NameClaimError::Taken(Namespace::Users, name));
         }
-        let spelling = username(typed, by)?;
-        let owner = if let Claimant::Rename(key) = by { key } else { "" };
+        let spelling = validate_username(typed, by)?;
+        let owner = if let NameClaimant::Rename(key) = by { key } else { "" };
         // Only the operator writes the users file, and an entry that is skipped is never imported.
-        if by != Claimant::UsersFile && self.is_address_of_another(&name, owner) {
-            return Err(NameFault::Collision(NameCollision::Address(name)));
+        if by != NameClaimant::UsersFile && self.is_address_of_another(&name, owner) {
+            return Err(NameClaimError::Collision(NameCollision::Address(name)));
         }
         let is_withheld = match by {
-            Claimant::Administrator | Claimant::Automation | Claimant::UsersFile | Claimant::Rename(_) => false,
-            Claimant::Directory => self.has_leftovers(&name) || self.has_leftovers(typed),
-            Claimant::Provider(former) => {
-                self.has_leftovers(&name)
-                    || self.has_leftovers(typed)
-                    || former != Some(name.as_str()) && self.is_marked(Mark::FormerName(&name))
+            NameClaimant::Administrator
+            | NameClaimant::Automation
+            | NameClaimant::UsersFile
+            | NameClaimant::Rename(_) => false,
+            NameClaimant::Directory => self.has_leftover_data(&name) || self.has_leftover_data(typed),
+            NameClaimant::Provider(former) => {
+                self.has_leftover_data(&name)
+                    || self.has_leftover_data(typed)
+                    || former != Some(name.as_str()) && self.has_revocation_mark(RevocationMark::FormerName(&name))
             }
-            Claimant::Visitor => {
+            NameClaimant::Visitor => {
                 !self.is_name_unused(&name)
                     || self.is_denied(status::USERS, &name)
-                    || self.may_be_former_name(&name)
-                    || RESERVED.contains(&name.as_str())
+                    || self.may_be_previous_name(&name)
+                    || RESERVED_USERNAMES.contains(&name.as_str())
                     || self.is_display_name(&name)
             }
         };
-        if is_withheld { Err(NameFault::Taken(Namespace::Users, name)) } else { Ok(spelling) }
+        if is_withheld { Err(NameClaimError::Taken(Namespace::Users, name)) } else { Ok(spelling) }
     }
 
     /// Whether the users file lists a name, or cells that a new user would inherit remain under it.
-    fn has_leftovers(&self, name: &str) -> bool {
+    fn has_leftover_data(&self, name: &str) -> bool {
         let collections = [
             Profile::COLLECTION,
             Sub::COLLECTION,
@@ -186,7 +194,7 @@ impl View {
             UsersFileMarker::COLLECTION,
             status::USERS,
         ];
-        let prefix = Membership::prefix(name);
+        let prefix = Membership::id_prefix(name);
         self.ids(Membership::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix))
             || !self.is_name_unused(name)
             || collections.into_iter().any(|collection| self.value(collection, name).is_some())
@@ -194,13 +202,13 @@ impl View {
 
     /// Whether an unused name may have belonged to a user, for whom apps may still have an account. A deletion by an
     /// older build leaves only its revocation mark, which can also be written for a name that no user had.
-    fn may_be_former_name(&self, name: &str) -> bool {
-        self.is_marked(Mark::FormerName(name))
-            || self.is_marked(Mark::User(name))
+    fn may_be_previous_name(&self, name: &str) -> bool {
+        self.has_revocation_mark(RevocationMark::FormerName(name))
+            || self.has_revocation_mark(RevocationMark::User(name))
             || self.ids(UsersFileMarker::COLLECTION, "").any(|key| is_same_name(key, name))
     }
 
-    fn is_marked(&self, mark: Mark<'_>) -> bool {
+    fn has_revocation_mark(&self, mark: RevocationMark<'_>) -> bool {
         let (collection, id) = mark.cell();
         trigger(Mutant::DeletedNameClaimed, self.value(collection, &id).is_some())
     }
@@ -213,8 +221,8 @@ impl View {
         self.display_names_with(first, &UserRange::after("")).any(|shown| words(shown) == wanted)
     }
 
-    fn check_group_name(&self, name: &str, by: Claimant<'_>) -> Result<(), NameFault> {
-        if let Claimant::Rename(key) = by {
+    fn check_group_name(&self, name: &str, by: NameClaimant<'_>) -> Result<(), NameClaimError> {
+        if let NameClaimant::Rename(key) = by {
             check_name("name", name)?;
             check_visible("name", name)?;
             if self.is_name_of_role(name, key) {
@@ -231,16 +239,16 @@ impl View {
         }
         let aliases = self.alias_owners(Namespace::Groups, name);
         if self.value(Group::COLLECTION, name).is_some()
-            || aliases.iter().any(|(key, alias)| !by.owns(key) && alias.name != *key)
+            || aliases.iter().any(|(key, alias)| !by.owns_key(key) && alias.name != *key)
         {
-            return Err(NameFault::Taken(Namespace::Groups, name.to_owned()));
+            return Err(NameClaimError::Taken(Namespace::Groups, name.to_owned()));
         }
-        if matches!(by, Claimant::Administrator | Claimant::Rename(_))
-            && let Some(key) = self.group_namesakes(name).find(|key| !by.owns(key))
+        if matches!(by, NameClaimant::Administrator | NameClaimant::Rename(_))
+            && let Some(key) = self.group_namesakes(name).find(|key| !by.owns_key(key))
         {
-            return Err(NameFault::Collision(NameCollision::Group(key.to_owned())));
+            return Err(NameClaimError::Collision(NameCollision::Group(key.to_owned())));
         }
-        if matches!(by, Claimant::Rename(key) if self.is_referenced(name, key)) {
+        if matches!(by, NameClaimant::Rename(key) if self.is_referenced(name, key)) {
             let problem = "an access rule or a group mapping already uses this name: remove it there, or choose a different name";
             return Err(Invalid::new("name", problem).into());
         }
@@ -262,14 +270,19 @@ impl View {
     }
 }
 
-fn username(typed: &str, by: Claimant<'_>) -> Result<String, Invalid> {
+fn validate_username(typed: &str, by: NameClaimant<'_>) -> Result<String, Invalid> {
     match by {
-        Claimant::UsersFile => check_name("user", typed).map(|()| typed.to_owned()),
-        Claimant::Rename(_) => new_login_name(typed).map_err(|invalid| Invalid { field: "name".into(), ..invalid }),
-        Claimant::Visitor => new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name)),
-        Claimant::Administrator | Claimant::Automation | Claimant::Directory | Claimant::Provider(_) => {
-            new_login_name(typed)
+        NameClaimant::UsersFile => check_name("user", typed).map(|()| typed.to_owned()),
+        NameClaimant::Rename(_) => {
+            new_login_name(typed).map_err(|invalid| Invalid { field: "name".into(), ..invalid })
         }
+        NameClaimant::Visitor => {
+            new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name))
+        }
+        NameClaimant::Administrator
+        | NameClaimant::Automation
+        | NameClaimant::Directory
+        | NameClaimant::Provider(_) => new_login_name(typed),
     }
 }
 

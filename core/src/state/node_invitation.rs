@@ -7,15 +7,15 @@
 use minicbor::{Decode, Encode};
 
 use super::{
-    CredentialKind, EntryId, EntryKind, EntryValue, KnownWrites, Mark, Rejection, Requirements, Revocable,
-    TokenOwner, Validity, View,
+    CredentialKind, CredentialRejection, EntryId, EntryKind, EntryValue, KnownWrites, Requirements, Revocable,
+    RevocationMark, TokenOwner, Validity, View,
 };
 use crate::codec;
 use crate::mutants::{Mutant, enforce};
 use crate::time::Wall;
 
 /// CBOR `false`, which is greater than the first byte of any CBOR map.
-const REVOKED: u8 = 0xf4;
+const REVOKED_MARKER: u8 = 0xf4;
 
 /// The administrator who created a node invitation. An invitation from a node's host or an older build has none.
 #[derive(Encode, Decode)]
@@ -25,7 +25,7 @@ pub(crate) struct NodeInviter {
     /// The ID of the API token that made the request.
     #[n(1)]
     pub api_token: Option<String>,
-    /// The known writes of [`Mark::Cluster`].
+    /// The known writes of [`RevocationMark::Cluster`].
     #[n(2)]
     pub resets: KnownWrites,
 }
@@ -43,7 +43,7 @@ pub(crate) struct NodeInvitation<'a> {
 
 impl NodeInviter {
     /// The entry that stores this record for an invitation.
-    pub fn entry(&self, invitation: [u8; 16]) -> (EntryId, EntryValue) {
+    pub fn to_entry(&self, invitation: [u8; 16]) -> (EntryId, EntryValue) {
         (inviter_entry(invitation), EntryValue::new(&codec::to_cbor(self)))
     }
 }
@@ -61,7 +61,7 @@ impl NodeInvitation<'_> {
 
     /// The value of the invitation's entry after a revocation.
     pub fn revoked_value(&self) -> EntryValue {
-        EntryValue::new(&[&[REVOKED], self.statement].concat())
+        EntryValue::new(&[&[REVOKED_MARKER], self.statement].concat())
     }
 }
 
@@ -70,14 +70,14 @@ impl Revocable for NodeInvitation<'_> {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         if self.is_revoked {
-            enforce(Mutant::RevokedNodeInvitationAccepted, Err(Rejection::Revoked))?;
+            enforce(Mutant::RevokedNodeInvitationAccepted, Err(CredentialRejection::Revoked))?;
         }
         if self.inviter.is_none() {
             return Ok(());
         }
-        let NodeInviter { account, api_token, resets } = self.inviter().ok_or(Rejection::CreatorChanged)?;
-        require.mark(Mark::Cluster, &resets)?;
-        require.owner(&account)?;
+        let NodeInviter { account, api_token, resets } = self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
+        require.unchanged_mark(RevocationMark::Cluster, &resets)?;
+        require.always_enabled_owner(&account)?;
         api_token.map_or(Ok(()), |id| require.creating_token(&id))
     }
 }
@@ -87,8 +87,8 @@ impl View {
     pub(crate) fn node_invitation(&self, id: [u8; 16]) -> Option<NodeInvitation<'_>> {
         let entry = EntryId::new(EntryKind::INVITATION, id);
         let value = self.entries.get(&entry)?.bytes();
-        let revoked = value.strip_prefix(&[REVOKED]);
-        let inviter = self.entries.get(&inviter_entry(id)).filter(|_| self.roster.guest(id).is_none());
+        let revoked = value.strip_prefix(&[REVOKED_MARKER]);
+        let inviter = self.entries.get(&inviter_entry(id)).filter(|_| self.roster.invited_node(id).is_none());
         Some(NodeInvitation {
             entry,
             expiry: self.entries.expiry(&entry)?,

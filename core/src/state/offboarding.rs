@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
-use super::session_list::{apps_in, list_entry_id, short_id};
+use super::session_list::{app_lines, list_entry_id, short_id};
 use super::text::check_text;
 use super::{AppProtocol, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
 use crate::fault::Invalid;
@@ -86,7 +86,7 @@ pub enum AppSessionEnd {
 
 impl AppSessionEnd {
     /// The behavior of this app.
-    pub fn of(client: &Client) -> AppSessionEnd {
+    pub fn for_client(client: &Client) -> AppSessionEnd {
         match client.protocol() {
             AppProtocol::OpenId if client.backchannel_logout_uri.is_some() => AppSessionEnd::Notified,
             AppProtocol::OpenId | AppProtocol::Saml | AppProtocol::Ldap => AppSessionEnd::NotNotified,
@@ -176,7 +176,7 @@ impl View {
         let Some(known) = self.user(user) else { return Vec::new() };
         let record = self.offboarding_record(user);
         let disabled_at = self.written(status::USERS, user).filter(|_| self.is_denied(status::USERS, user));
-        let listed = self.entries.get(&list_entry_id(known.sub)).into_iter().flat_map(apps_in);
+        let listed = self.entries.get(&list_entry_id(known.sub)).into_iter().flat_map(app_lines);
         let mut used: BTreeSet<_> = listed.map(|(id, _)| id).collect();
         used.extend(self.consents(user).map(|(client, _)| short_id(client)));
         used.extend(self.stored_app_passwords(user).map(|(_, password)| short_id(&password.client)));

@@ -101,7 +101,7 @@ impl Ownership {
     }
 
     /// The value that the files stated in the last run.
-    pub(crate) fn applied<T: CollectionValue>(&self) -> Option<T> {
+    pub(crate) fn last_applied<T: CollectionValue>(&self) -> Option<T> {
         codec::from_cbor(self.applied.as_ref()?).ok()
     }
 
@@ -181,7 +181,7 @@ impl View {
     /// Whether a cell has a restriction, and only configurations have written it.
     pub fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
         let mut values = self.values_by_origin(collection, id);
-        values.retain(|(value, _)| status::denies(value) && !status::needs_former_subjects(value));
+        values.retain(|(value, _)| status::is_denial(value) && !status::needs_former_subjects(value));
         !values.is_empty() && values.iter().all(|(_, is_applied)| *is_applied)
     }
 }

@@ -25,7 +25,7 @@ const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
 
 /// Stands for a value that this build cannot read. An operator can replace it.
-static UNREADABLE: LazyLock<ClusterPolicies> = LazyLock::new(|| {
+static UNREADABLE_FALLBACK: LazyLock<ClusterPolicies> = LazyLock::new(|| {
     let two_factor = TwoFactorScope::Everyone;
     let policies = Policies {
         two_factor,
@@ -134,7 +134,7 @@ impl Policies {
     }
 
     /// Whether these policies require two-factor authentication of a user.
-    pub fn covers(&self, view: &View, user: &str) -> bool {
+    pub fn applies_to_user(&self, view: &View, user: &str) -> bool {
         let by_role = match self.two_factor {
             TwoFactorScope::Off => false,
             TwoFactorScope::Administrators => view.has_role(user),
@@ -209,18 +209,18 @@ impl View {
         let (collection, id) = (ClusterPolicies::COLLECTION, ClusterPolicies::ID);
         let siblings =
             self.cell(collection, id).filter(|_| self.knows(collection)).into_iter().flat_map(Cell::siblings);
-        let merged = self.merged(collection, id);
+        let merged = self.merged_value(collection, id);
         let only = mutate!(LaterPolicyWins, merged, {
             self.cell(collection, id).and_then(|cell| latest(cell.siblings(), self.latest_stamp())).map(|it| it.value)
         });
         let values = siblings.filter(move |_| only.is_none()).map(|sibling| sibling.value).chain(only);
-        values.map(|value| value.read().unwrap_or(&*UNREADABLE))
+        values.map(|value| value.read().unwrap_or(&*UNREADABLE_FALLBACK))
     }
 
     /// Whether a policy requires two-factor authentication of a user.
     pub fn requires_two_factors(&self, user: &str) -> bool {
         let mut all = self.stored_policies().map(|stored| &stored.policies).chain(&self.config.policies);
-        all.any(|policies| policies.covers(self, user))
+        all.any(|policies| policies.applies_to_user(self, user))
     }
 
     /// Whether a user has an authenticator app, recovery codes or a usable passkey.
@@ -278,13 +278,14 @@ impl View {
             .iter()
             .flat_map(Policies::audiences)
             .map(|audience| (self.get::<FilePolicyStart>(&audience).map_or(now, |start| start.since), audience));
-        let starts =
-            stored.chain(of_file).filter_map(|(since, audience)| Some(since.max(self.joined(user, &audience)?)));
+        let starts = stored
+            .chain(of_file)
+            .filter_map(|(since, audience)| Some(since.max(self.joined_audience_at(user, &audience)?)));
         starts.min().unwrap_or_default().after(DAY * self.policies().two_factor_grace_days)
     }
 
     /// When a user became part of an audience. `None` if they are not part of it.
-    fn joined(&self, user: &str, audience: &str) -> Option<Wall> {
+    fn joined_audience_at(&self, user: &str, audience: &str) -> Option<Wall> {
         let joined = |group: &str| {
             let written = || self.written(Membership::COLLECTION, &Membership::id(user, group)).unwrap_or_default();
             self.is_member(user, group).then(written)

@@ -74,7 +74,7 @@ pub fn is_public_path(path: &str) -> bool {
 }
 
 /// Validates an app's `upstream_url` and `public_paths`.
-pub(super) fn check(upstream_url: Option<&str>, public_paths: &[String]) -> Result<(), Invalid> {
+pub(super) fn check_proxy_target(upstream_url: Option<&str>, public_paths: &[String]) -> Result<(), Invalid> {
     let is_upstream = |url| ProxyOrigin::parse(url).is_some_and(|origin| origin.wildcard_domain().is_none());
     if !upstream_url.is_none_or(is_upstream) {
         return Err(Invalid::new("upstream_url", "must be a URL without a path, such as http://127.0.0.1:8080"));

@@ -66,7 +66,9 @@ impl View {
         let mut siblings = cell.siblings();
         match (siblings.next()?, siblings.next()) {
             (only, None) => Some(only.value),
-            _ => self.merged(collection, id).or_else(|| Some(latest(cell.siblings(), self.latest_stamp())?.value)),
+            _ => self
+                .merged_value(collection, id)
+                .or_else(|| Some(latest(cell.siblings(), self.latest_stamp())?.value)),
         }
     }
 
@@ -163,7 +165,7 @@ impl View {
         let is_understood = |value| {
             status::needs_former_subjects(value) && denials == status::USERS && self.knows(FormerSubjects::COLLECTION)
         };
-        let denies = |value| status::denies(value) && !is_understood(value);
+        let denies = |value| status::is_denial(value) && !is_understood(value);
         self.cell(denials, id).is_some_and(|cell| cell.siblings().any(|sibling| denies(sibling.value)))
     }
 
@@ -191,7 +193,7 @@ impl View {
     /// address is unverified: the latest profile may only repeat an address that another node has replaced.
     fn profile(&self, name: &str, sub: Sub) -> Option<&Profile> {
         let cell = self.cell(Profile::COLLECTION, name).filter(|_| self.knows(Profile::COLLECTION))?;
-        if let Some(merged) = self.merged(Profile::COLLECTION, name).and_then(Value::read::<Profile>)
+        if let Some(merged) = self.merged_value(Profile::COLLECTION, name).and_then(Value::read::<Profile>)
             && trigger(Mutant::LaterAddressWins, merged.sub.is_none_or(|owner| owner == sub))
         {
             return Some(merged);
@@ -218,7 +220,7 @@ impl View {
 
     /// The groups that a user belongs to and that exist, in order.
     pub fn groups_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
-        let prefix = Membership::prefix(user);
+        let prefix = Membership::id_prefix(user);
         let own = self.ids(Membership::COLLECTION, &prefix).take_while(move |id| id.starts_with(&prefix));
         own.filter_map(|id| Membership::parse(id).map(|(_, group)| group))
             .filter(move |group| self.is_member(user, group))

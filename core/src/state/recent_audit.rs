@@ -32,11 +32,11 @@ impl RecentAuditEntries {
     }
 
     /// The number of the latest entry, or 0.
-    pub(crate) fn last(&self) -> u64 {
+    pub(crate) fn last_number(&self) -> u64 {
         self.last
     }
 
-    pub(crate) fn after(&self, number: u64) -> impl Iterator<Item = (&u64, &TimedAuditEntry)> {
+    pub(crate) fn entries_after(&self, number: u64) -> impl Iterator<Item = (&u64, &TimedAuditEntry)> {
         self.entries.range(number.saturating_add(1)..)
     }
 }

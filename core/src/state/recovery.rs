@@ -29,18 +29,18 @@ impl RecoveryMark {
 
 impl View {
     /// The mark of this node's database, if it has one.
-    pub fn unconfirmed(&self) -> Option<RecoveryMark> {
-        self.mark_of(self.identity.node)
+    pub fn own_recovery_mark(&self) -> Option<RecoveryMark> {
+        self.recovery_mark_of(self.identity.node)
     }
 
     /// The mark in the latest known record of a node.
-    pub fn mark_of(&self, node: NodeId) -> Option<RecoveryMark> {
+    pub fn recovery_mark_of(&self, node: NodeId) -> Option<RecoveryMark> {
         self.nodes.get(&node)?.unconfirmed
     }
 
     /// Whether this node's database was lost or restored, and is still unconfirmed.
     pub fn is_recovering(&self) -> bool {
-        self.unconfirmed().is_some_and(RecoveryMark::blocks_serving)
+        self.own_recovery_mark().is_some_and(RecoveryMark::blocks_serving)
     }
 
     /// When an operator last accepted an unconfirmed database, as long as that cutoff is kept. Timestamps from a clock

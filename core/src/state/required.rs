@@ -7,7 +7,7 @@ use super::{
 };
 
 /// Each capability is required while its collection has a member.
-const REQUIRED: &[(Capability, Collection)] = &[
+const REQUIRED_CAPABILITIES: &[(Capability, Collection)] = &[
     (Capability::POLICIES, ClusterPolicies::COLLECTION),
     (Capability::MCP, McpServerMark::COLLECTION),
     (Capability::IMPORTED_IDENTITIES, super::FormerSubjects::COLLECTION),
@@ -19,14 +19,14 @@ impl Collection {
     /// Whether a change to this collection may change the required capabilities.
     pub fn requires_capability(self) -> bool {
         [StoredSection::COLLECTION, RoleGroups::COLLECTION].contains(&self)
-            || REQUIRED.iter().any(|(_, collection)| *collection == self)
+            || REQUIRED_CAPABILITIES.iter().any(|(_, collection)| *collection == self)
     }
 }
 
 impl View {
     /// Whether a node's build lacks a capability that is in use.
     pub fn is_outdated(&self, record: &NodeRecord) -> bool {
-        REQUIRED.iter().any(|(capability, collection)| {
+        REQUIRED_CAPABILITIES.iter().any(|(capability, collection)| {
             !record.capabilities.contains(capability)
                 && record.node != self.identity.node
                 && self.supports(*capability)

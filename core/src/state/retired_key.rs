@@ -32,13 +32,13 @@ struct RetiredKey {
     public: Vec<u8>,
 }
 
-fn entry(kid: &str) -> EntryId {
+fn retired_key_entry_id(kid: &str) -> EntryId {
     let hash = blake3::hash(kid.as_bytes());
     EntryId::new(EntryKind::RETIRED_KEY, std::array::from_fn(|at| hash.as_bytes()[at]))
 }
 
 /// When a key leaves the JWK Set, or `None` if it has not been replaced yet.
-fn unpublished(key: &TokenKey) -> Option<Wall> {
+fn unpublished_at(key: &TokenKey) -> Option<Wall> {
     match key.published.stage {
         KeyStage::Retiring(until) => Some(until),
         KeyStage::Upcoming | KeyStage::Active => None,
@@ -50,10 +50,10 @@ impl View {
     /// is no longer trusted. The caller checks whether the key was withdrawn.
     pub fn retired_key(&self, kid: &str, now: Wall) -> Option<JwsPublicKey> {
         if let Some(key) = self.token_keys.get(kid) {
-            let is_over = self.has_expired(unpublished(key)?.after(MAX_SESSION_AGE), now);
+            let is_over = self.has_expired(unpublished_at(key)?.after(MAX_SESSION_AGE), now);
             return (!is_over).then(|| key.published.public.clone());
         }
-        let id = entry(kid);
+        let id = retired_key_entry_id(kid);
         let key = self.read_retired_key(&id)?;
         let is_trusted = self.token_keys.values().any(|current| current.owner.0 == key.owner);
         if !is_trusted || self.has_expired(self.entries.expiry(&id)?, now) {
@@ -72,8 +72,8 @@ impl View {
     pub(crate) fn unrecorded_retired_keys(&self, now: Wall) -> Vec<(Wall, EntryId, EntryValue)> {
         let is_supported = self.entry_kinds() & EntryKind::RETIRED_KEY.bit() != 0;
         let record = |key: &Arc<TokenKey>| {
-            let expiry = unpublished(key).filter(|until| *until <= now.after(LEAD_TIME))?.after(MAX_SESSION_AGE);
-            let (id, public) = (entry(&key.published.kid), &key.published.public);
+            let expiry = unpublished_at(key).filter(|until| *until <= now.after(LEAD_TIME))?.after(MAX_SESSION_AGE);
+            let (id, public) = (retired_key_entry_id(&key.published.kid), &key.published.public);
             if !is_supported || self.entries.expiry(&id).is_some_and(|known| known >= expiry) {
                 return None;
             }

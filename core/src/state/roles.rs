@@ -53,7 +53,7 @@ impl RoleGroups {
     /// The ID of the only cell of the collection.
     pub const ID: &str = "cluster";
 
-    pub(crate) fn keys(&self) -> [&str; 2] {
+    pub(crate) fn group_keys(&self) -> [&str; 2] {
         [&self.admin_group, &self.helper_group]
     }
 }
@@ -68,8 +68,8 @@ impl CollectionValue for RoleGroups {
     }
 }
 
-fn announced(record: &NodeRecord) -> Option<[&str; 2]> {
-    record.role_groups.as_ref().map(RoleGroups::keys)
+fn announced_role_keys(record: &NodeRecord) -> Option<[&str; 2]> {
+    record.role_groups.as_ref().map(RoleGroups::group_keys)
 }
 
 /// Whether a node's groups count toward an agreement. Those of a new or unconfirmed node do not: it copies its peers'.
@@ -107,7 +107,7 @@ impl View {
         let revision = self.role_revision(role);
         let latest =
             self.stored_role_groups().filter(move |groups| groups.revisions.map(|all| all[role]) == revision);
-        latest.map(move |groups| groups.keys()[role])
+        latest.map(move |groups| groups.group_keys()[role])
     }
 
     fn configured_role_keys(&self) -> [&str; 2] {
@@ -117,11 +117,11 @@ impl View {
     /// The groups that all established members announce, if these include a peer.
     fn agreed_role_keys(&self) -> Option<[&str; 2]> {
         let own = self.nodes.get(&self.identity.node).filter(|own| is_established(own));
-        let mut peers = self.established_peers().map(announced);
+        let mut peers = self.established_peers().map(announced_role_keys);
         let keys = peers.next()??;
         // The usual case needs no further lookups, because the result is the same with or without agreement.
         let is_agreed = keys == self.configured_role_keys()
-            || peers.chain(own.map(|own| announced(own))).all(|other| other == Some(keys));
+            || peers.chain(own.map(|own| announced_role_keys(own))).all(|other| other == Some(keys));
         (is_agreed && self.supports(Capability::ROLE_GROUPS)).then_some(keys)
     }
 
@@ -189,8 +189,8 @@ impl View {
             return Some(RoleGroupConflict::DeletedGroup);
         }
         let disagrees = match is_stored {
-            true => self.stored_role_groups().any(|other| other.keys() != keys),
-            false => self.established_peers().filter_map(announced).any(|other| other != keys),
+            true => self.stored_role_groups().any(|other| other.group_keys() != keys),
+            false => self.established_peers().filter_map(announced_role_keys).any(|other| other != keys),
         };
         if disagrees && self.supports(Capability::ROLE_GROUPS) {
             return Some(RoleGroupConflict::Disagreement);

@@ -22,7 +22,7 @@ use crate::time::Wall;
 /// The maximum number of statements accepted from one member, which is enough to admit every other node.
 const MAX_STATEMENTS_PER_MEMBER: usize = MAX_MEMBERS + MAX_OUT;
 /// The number of members that vouch for the nodes which a leaving member had vouched for.
-const SUCCESSORS: usize = 3;
+const SUCCESSOR_COUNT: usize = 3;
 /// The most leaving members that are handled at one time.
 const MAX_LEAVERS: usize = 8;
 const SIGNATURE_CONTEXT: &[u8] = b"symbolon/roster/v1\0";
@@ -151,11 +151,11 @@ impl Statement {
     /// The expiring entry that holds the statement. Its id is a hash of the statement, so nobody can replace it by another one.
     pub fn entry(&self) -> (EntryId, EntryValue) {
         let bytes = self.to_bytes();
-        (EntryId::new(EntryKind::STATEMENT, hash(&bytes)), EntryValue::new(&bytes))
+        (EntryId::new(EntryKind::STATEMENT, hash_statement(&bytes)), EntryValue::new(&bytes))
     }
 
     /// Reads [`Statement::entry`]. Only the exact encoding that this build would write is accepted.
-    pub fn of_entry(id: [u8; 16], value: &EntryValue) -> Option<Statement> {
+    pub fn from_entry(id: [u8; 16], value: &EntryValue) -> Option<Statement> {
         let read = Statement::from_bytes(value.bytes())?;
         let (named, bytes) = read.entry();
         (named.id == id && bytes == *value).then_some(read)
@@ -170,8 +170,8 @@ impl Statement {
 }
 
 /// Joins two values of one entry. The value whose hash is the id wins.
-pub(super) fn join(id: [u8; 16], one: &EntryValue, other: &EntryValue) -> EntryValue {
-    let fits = |value: &EntryValue| hash(value.bytes()) == id;
+pub(super) fn merge_entries(id: [u8; 16], one: &EntryValue, other: &EntryValue) -> EntryValue {
+    let fits = |value: &EntryValue| hash_statement(value.bytes()) == id;
     match (fits(one), fits(other)) {
         (true, _) => one.clone(),
         (false, true) => other.clone(),
@@ -179,7 +179,7 @@ pub(super) fn join(id: [u8; 16], one: &EntryValue, other: &EntryValue) -> EntryV
     }
 }
 
-fn hash(bytes: &[u8]) -> [u8; 16] {
+fn hash_statement(bytes: &[u8]) -> [u8; 16] {
     let hash = Sha256::digest(bytes);
     std::array::from_fn(|at| hash[at])
 }
@@ -206,12 +206,12 @@ impl Roster {
     }
 
     /// Returns true if the statement with this id counts.
-    pub fn has(&self, statement: [u8; 16]) -> bool {
+    pub fn has_statement(&self, statement: [u8; 16]) -> bool {
         self.statements.contains_key(&statement)
     }
 
     /// The number of nodes that left or were expelled.
-    pub fn out_len(&self) -> usize {
+    pub fn removed_count(&self) -> usize {
         self.removed.len()
     }
 
@@ -221,7 +221,7 @@ impl Roster {
     }
 
     /// The time before which statements no longer count.
-    pub fn since(&self) -> Wall {
+    pub fn last_reset(&self) -> Wall {
         self.since
     }
 
@@ -231,7 +231,7 @@ impl Roster {
     }
 
     /// Builds the roster from these statements.
-    pub fn of(key: PublicPoint, statements: &[Statement], crypto: &Crypto) -> Roster {
+    pub fn from_statements(key: PublicPoint, statements: &[Statement], crypto: &Crypto) -> Roster {
         let entries: Vec<(EntryId, EntryValue)> = statements.iter().map(Statement::entry).collect();
         Roster::new(Some(key)).read(entries.iter().map(|(id, value)| (id, value)), crypto)
     }
@@ -249,7 +249,9 @@ impl Roster {
                 continue;
             }
             let known = self.statements.get(&id.id).cloned();
-            let Some(statement) = known.or_else(|| Statement::of_entry(id.id, value).map(Arc::new)) else { continue };
+            let Some(statement) = known.or_else(|| Statement::from_entry(id.id, value).map(Arc::new)) else {
+                continue;
+            };
             by_author.entry(statement.author(&key)).or_default().push((id.id, statement));
         }
         let mut authors = mutate!(StrangersInvite, vec![None], { by_author.keys().copied().collect() });
@@ -257,7 +259,7 @@ impl Roster {
         while let Some(author) = authors.pop() {
             let statement = by_author.remove(&author).unwrap_or_default().into_iter();
             let signed = statement.filter(|(id, statement)| {
-                let is_signed = self.has(*id) || statement.is_signed(crypto, &key);
+                let is_signed = self.has_statement(*id) || statement.is_signed(crypto, &key);
                 if !is_signed {
                     unsigned.insert(*id);
                 }
@@ -312,24 +314,24 @@ impl Roster {
     }
 
     /// The members that would remain without `leaver`. Another member must vouch for all others before `leaver` leaves.
-    pub fn without(&self, leaver: NodeId) -> BTreeSet<NodeId> {
+    pub fn members_without(&self, leaver: NodeId) -> BTreeSet<NodeId> {
         reachable_nodes(&self.admitted_by, |node| node == leaver || self.is_removed(node))
     }
 
     /// Whether the cluster key itself vouched for `node`.
-    pub fn is_by_key(&self, node: NodeId) -> bool {
+    pub fn is_admitted_by_cluster_key(&self, node: NodeId) -> bool {
         self.admitted_by.get(&None).is_some_and(|admitted_by| admitted_by.contains(&node))
     }
 
     /// The statements signed by the cluster key, with their IDs.
-    pub fn by_key(&self) -> impl Iterator<Item = ([u8; 16], &Statement)> {
+    pub fn cluster_key_statements(&self) -> impl Iterator<Item = ([u8; 16], &Statement)> {
         let by_key = self.statements.iter().filter(|(_, statement)| Some(statement.author) == self.key);
         by_key.map(|(id, statement)| (*id, &**statement))
     }
 
     /// The statements of members, by id, that connect the selected members with the cluster key: a shortest chain for each,
     /// which may lead through members that are not selected. At most one statement admits each member.
-    pub(crate) fn admissions(&self, is_selected: impl Fn(NodeId) -> bool) -> BTreeMap<[u8; 16], &Statement> {
+    pub(crate) fn admission_chains(&self, is_selected: impl Fn(NodeId) -> bool) -> BTreeMap<[u8; 16], &Statement> {
         let Some(key) = &self.key else { return BTreeMap::new() };
         let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], &Statement)>> = BTreeMap::new();
         for (id, statement) in &self.statements {
@@ -367,12 +369,12 @@ impl Roster {
     }
 
     /// A node that joined with this invitation.
-    pub fn guest(&self, invitation: [u8; 16]) -> Option<NodeId> {
-        self.guests(invitation).next()
+    pub fn invited_node(&self, invitation: [u8; 16]) -> Option<NodeId> {
+        self.invited_nodes(invitation).next()
     }
 
     /// All nodes that joined with this invitation, including former members. Only the invitation of a host can be used more than once.
-    pub fn guests(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn invited_nodes(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
         let joined = move |statement: &&Statement| {
             statement.word == StatementKind::Admit && statement.invitation == Some(invitation)
         };
@@ -383,12 +385,12 @@ impl Roster {
     pub fn has_left(&self, node: NodeId) -> bool {
         self.is_removed(node)
             && !self
-                .by_key()
+                .cluster_key_statements()
                 .any(|(_, statement)| statement.word == StatementKind::Remove && statement.subject() == node)
     }
 
     /// All nodes that left by themselves and were not expelled.
-    pub fn left(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn departed_nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.removed.iter().copied().filter(|node| self.has_left(*node))
     }
 
@@ -401,7 +403,7 @@ impl Roster {
     }
 
     /// Returns true if `leaver` has asked other members to vouch for `node`.
-    pub fn is_asked_for(&self, leaver: NodeId, node: NodeId) -> bool {
+    pub fn is_takeover_requested(&self, leaver: NodeId, node: NodeId) -> bool {
         let Some(key) = &self.key else { return false };
         let asks = |statement: &Statement| {
             statement.word == StatementKind::TakeOver && statement.author(key) == Some(leaver)
@@ -418,22 +420,22 @@ impl Roster {
 
     /// The members that this node must vouch for, because a leaving member asked for it, and they would not remain
     /// members otherwise.
-    pub fn asked_to_take_over(&self, own: NodeId) -> BTreeSet<NodeId> {
+    pub fn requested_takeovers(&self, own: NodeId) -> BTreeSet<NodeId> {
         let Some(key) = &self.key else { return BTreeSet::new() };
-        let mut asked: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
+        let mut requested: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
         for statement in self.statements().filter(|statement| statement.word == StatementKind::TakeOver) {
             if let Some(leaver) = statement.author(key).filter(|author| self.is_member(*author)) {
-                asked.entry(leaver).or_default().insert(statement.subject());
+                requested.entry(leaver).or_default().insert(statement.subject());
             }
         }
         let of_leaver = |(leaver, dependents): (NodeId, BTreeSet<NodeId>)| {
-            let remaining = self.without(leaver);
+            let remaining = self.members_without(leaver);
             // Several members take over from a leaving member, since some may be unreachable.
-            let is_successor = remaining.iter().take(SUCCESSORS).any(|node| *node == own);
+            let is_successor = remaining.iter().take(SUCCESSOR_COUNT).any(|node| *node == own);
             let needs_admission = |node: &NodeId| is_successor && self.is_member(*node) && !remaining.contains(node);
             dependents.into_iter().filter(needs_admission).collect::<Vec<_>>()
         };
-        asked.into_iter().take(MAX_LEAVERS).flat_map(of_leaver).collect()
+        requested.into_iter().take(MAX_LEAVERS).flat_map(of_leaver).collect()
     }
 }
 

@@ -10,12 +10,12 @@ use crate::time::Wall;
 /// Length of the random value that distinguishes two tokens with the same index.
 pub const TAG_BYTES: usize = 8;
 
-/// The tag that stands for two different tokens with the same index, which means that two holders use the grant.
-const FORK: [u8; TAG_BYTES] = [0xff; TAG_BYTES];
+/// The tag that stands for two different tokens with the same index, which means that two parties use the grant.
+const FORK_TAG: [u8; TAG_BYTES] = [0xff; TAG_BYTES];
 
 /// The last token of a grant that was used, as far as is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rotation {
+pub struct RefreshRotation {
     /// The token's position in the grant's sequence of refresh tokens.
     pub index: u32,
     /// Its tag.
@@ -24,9 +24,9 @@ pub struct Rotation {
     pub when: Wall,
 }
 
-impl Rotation {
+impl RefreshRotation {
     /// The entry of a grant.
-    pub fn entry(grant: GrantId) -> EntryId {
+    pub fn entry_id(grant: GrantId) -> EntryId {
         EntryId::new(EntryKind::ROTATION, grant.0)
     }
 
@@ -35,35 +35,35 @@ impl Rotation {
         EntryValue::new(&[&self.index.to_be_bytes()[..], &self.tag, &self.when.0.to_be_bytes()].concat())
     }
 
-    fn read(value: &EntryValue) -> Option<Rotation> {
+    fn read(value: &EntryValue) -> Option<RefreshRotation> {
         let (index, rest) = value.bytes().split_first_chunk()?;
         let (tag, when) = rest.split_first_chunk()?;
         let when = Wall(u64::from_be_bytes(when.try_into().ok()?));
-        Some(Rotation { index: u32::from_be_bytes(*index), tag: *tag, when })
+        Some(RefreshRotation { index: u32::from_be_bytes(*index), tag: *tag, when })
     }
 }
 
 /// Joins two values. The greater index wins. With equal indexes, the first use counts, and two different tokens are a fork.
-pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
-    let (Some(ours), Some(theirs)) = (Rotation::read(one), Rotation::read(other)) else {
+pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
+    let (Some(ours), Some(theirs)) = (RefreshRotation::read(one), RefreshRotation::read(other)) else {
         return if one.bytes() >= other.bytes() { one } else { other }.clone();
     };
     if ours.index != theirs.index {
         return if ours.index > theirs.index { one } else { other }.clone();
     }
-    let tag = if ours.tag == theirs.tag { ours.tag } else { FORK };
-    Rotation { tag, when: ours.when.min(theirs.when), ..ours }.write()
+    let tag = if ours.tag == theirs.tag { ours.tag } else { FORK_TAG };
+    RefreshRotation { tag, when: ours.when.min(theirs.when), ..ours }.write()
 }
 
 impl View {
     /// The last refresh token of a grant that was used, as far as this node knows.
-    pub fn rotation(&self, grant: GrantId) -> Option<Rotation> {
-        Rotation::read(self.entries.get(&Rotation::entry(grant))?)
+    pub fn rotation(&self, grant: GrantId) -> Option<RefreshRotation> {
+        RefreshRotation::read(self.entries.get(&RefreshRotation::entry_id(grant))?)
     }
 
     /// Whether two holders used the refresh tokens of a grant.
     pub(super) fn is_forked(&self, grant: GrantId) -> bool {
-        self.rotation(grant).is_some_and(|last| last.tag == FORK)
+        self.rotation(grant).is_some_and(|last| last.tag == FORK_TAG)
     }
 }
 
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn join_result_is_independent_of_order() {
-        let rotation = |index, tag, when| Rotation { index, tag: [tag; TAG_BYTES], when: Wall(when) }.write();
+        let rotation = |index, tag, when| RefreshRotation { index, tag: [tag; TAG_BYTES], when: Wall(when) }.write();
         let all = [
             rotation(1, 1, 5),
             rotation(1, 1, 3),
@@ -83,15 +83,15 @@ mod tests {
             EntryValue::default(),
         ];
         for a in &all {
-            assert_eq!(join(a, a), *a);
+            assert_eq!(merge_entries(a, a), *a);
             for b in &all {
-                assert_eq!(join(a, b), join(b, a));
+                assert_eq!(merge_entries(a, b), merge_entries(b, a));
                 for c in &all {
-                    assert_eq!(join(&join(a, b), c), join(a, &join(b, c)));
+                    assert_eq!(merge_entries(&merge_entries(a, b), c), merge_entries(a, &merge_entries(b, c)));
                 }
             }
         }
-        assert_eq!(Rotation::read(&join(&all[0], &all[1])).map(|last| last.when), Some(Wall(3)));
-        assert_eq!(Rotation::read(&join(&all[0], &all[2])).map(|last| last.tag), Some(FORK));
+        assert_eq!(RefreshRotation::read(&merge_entries(&all[0], &all[1])).map(|last| last.when), Some(Wall(3)));
+        assert_eq!(RefreshRotation::read(&merge_entries(&all[0], &all[2])).map(|last| last.tag), Some(FORK_TAG));
     }
 }

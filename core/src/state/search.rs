@@ -11,8 +11,8 @@ use super::{CellId, CollectionValue, Membership, Namespace, Profile, Value, View
 use crate::crdt::Cell;
 
 /// The CBOR keys of two fields of [`Profile`].
-const NAME: u32 = 0;
-const EMAIL: u32 = 8;
+const NAME_KEY: u32 = 0;
+const EMAIL_KEY: u32 = 8;
 
 /// A range of the user list, which is sorted by login name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl View {
         let renamed: BTreeSet<&str> =
             aliases.filter(|(_, alias)| has_word_prefix(alias, &wanted)).map(|(user, _)| user).collect();
         let matching = self
-            .profiles(part)
+            .profile_cells(part)
             .filter(move |(user, cell)| renamed.contains(&***user) || matches_name(user, cell, &wanted));
         matching.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
     }
@@ -53,14 +53,14 @@ impl View {
         text: &'a str,
         part: &UserRange,
     ) -> impl Iterator<Item = &'a str> + use<'a> {
-        let profiles = self.profiles(part).flat_map(|(_, cell)| cell.siblings());
+        let profiles = self.profile_cells(part).flat_map(|(_, cell)| cell.siblings());
         profiles
             .filter_map(|sibling| name_and_email(sibling.value.raw())[0])
             .filter(move |name| has_word_prefix(name, text))
     }
 
     /// The cells of all profiles in a part of the list. Some may belong to login names without a user.
-    pub(super) fn profiles<'a>(
+    pub(super) fn profile_cells<'a>(
         &'a self,
         part: &UserRange,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Cell<Value>)> + use<'a> {
@@ -93,18 +93,19 @@ impl View {
     /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.
     pub(super) fn memberships<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, last) = (part.clone(), part.after.clone());
-        let all = self.ids(Membership::COLLECTION, &Membership::prefix(&last)).filter_map(|id| Membership::parse(id));
+        let all =
+            self.ids(Membership::COLLECTION, &Membership::id_prefix(&last)).filter_map(|id| Membership::parse(id));
         all.take_while(move |(user, _)| !part.ends_before(user)).filter(move |(user, _)| **user != *last)
     }
 
     /// The number of members of each group. It includes memberships of a login name's former users, because excluding
     /// them would require decoding every membership.
     pub fn group_sizes(&self) -> BTreeMap<Arc<str>, usize> {
-        self.sizes_in(&UserRange::after(""))
+        self.group_sizes_in_range(&UserRange::after(""))
     }
 
     /// The number of members of each group within a range of users.
-    pub(super) fn sizes_in(&self, part: &UserRange) -> BTreeMap<Arc<str>, usize> {
+    pub(super) fn group_sizes_in_range(&self, part: &UserRange) -> BTreeMap<Arc<str>, usize> {
         let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
         for (_, group) in self.memberships(part) {
             *sizes.entry(group).or_default() += 1;
@@ -128,13 +129,13 @@ impl View {
 }
 
 /// All names of a user. All concurrent profiles are read, because which of them counts depends on the clock.
-pub(super) fn names<'a>(user: &'a str, cell: &'a Cell<Value>) -> impl Iterator<Item = &'a str> {
+pub(super) fn searchable_names<'a>(user: &'a str, cell: &'a Cell<Value>) -> impl Iterator<Item = &'a str> {
     let fields = cell.siblings().flat_map(|sibling| name_and_email(sibling.value.raw()));
     std::iter::once(user).chain(fields.flatten())
 }
 
 fn matches_name(user: &str, cell: &Cell<Value>, wanted: &str) -> bool {
-    names(user, cell).any(|name| has_word_prefix(name, wanted))
+    searchable_names(user, cell).any(|name| has_word_prefix(name, wanted))
 }
 
 /// The name and the e-mail address in the bytes of a profile. Reading the whole profile would keep it in memory.
@@ -144,8 +145,8 @@ fn name_and_email(profile: &[u8]) -> [Option<&str>; 2] {
         let mut reader = Decoder::new(profile);
         for _ in 0..reader.map().ok()?? {
             match reader.u32().ok()? {
-                NAME => fields[0] = reader.str().ok(),
-                EMAIL => {
+                NAME_KEY => fields[0] = reader.str().ok(),
+                EMAIL_KEY => {
                     fields[1] = reader.str().ok();
                     break;
                 }

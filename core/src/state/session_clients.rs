@@ -33,7 +33,7 @@ pub struct SessionClients {
 
 impl SessionClients {
     /// The entry of a session.
-    pub const fn entry(sid: [u8; 16]) -> EntryId {
+    pub const fn entry_id(sid: [u8; 16]) -> EntryId {
         EntryId::new(EntryKind::SESSION_CLIENTS, sid)
     }
 
@@ -50,7 +50,7 @@ impl SessionClients {
 
 /// Joins two values. A client counts as notified if either value says so. Beyond the limit, the first ids stay, so the
 /// order of joins does not matter.
-pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
+pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let (Some(mut joined), Some(more)) = (SessionClients::read(one), SessionClients::read(other)) else {
         return if one.bytes() >= other.bytes() { one } else { other }.clone();
     };
@@ -73,20 +73,20 @@ impl Revocable for ([u8; 16], &SessionClients) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (sid, SessionClients { user, sub, known, .. }) = *self;
         require.not_revoked(EntryId::session(sid))?;
-        require.cutoffs_in(&CutoffSubject::of_user(user), known)?;
-        require.user(user, Sub(*sub))
+        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.enabled_user(user, Sub(*sub))
     }
 }
 
 impl View {
     /// The apps of a session.
     pub fn session_clients(&self, sid: [u8; 16]) -> Option<SessionClients> {
-        SessionClients::read(self.entries.get(&SessionClients::entry(sid))?)
+        SessionClients::read(self.entries.get(&SessionClients::entry_id(sid))?)
     }
 
     /// Sessions that have ended, and for which some app has not received its logout token yet.
     pub fn pending_logouts(&self) -> Vec<[u8; 16]> {
-        let all = SessionClients::entry([0; 16])..=SessionClients::entry([0xff; 16]);
+        let all = SessionClients::entry_id([0; 16])..=SessionClients::entry_id([0xff; 16]);
         let sids = self.entries.range(all).map(|(entry, _)| entry.id);
         sids.filter(|sid| self.session_clients(*sid).is_some_and(|clients| self.has_pending_logout(*sid, &clients)))
             .collect()

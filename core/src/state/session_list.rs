@@ -15,8 +15,8 @@ pub const MAX_LISTED: usize = 32;
 const MAX_LINE_BYTES: usize = 62;
 
 /// The kinds of lines. The kind is the first byte of a line's name.
-const BROWSER: u8 = 1;
-const APP: u8 = 2;
+const BROWSER_LINE: u8 = 1;
+const APP_LINE: u8 = 2;
 /// Each line begins with its expiry in seconds, so that lines sort by expiry. The line's name follows.
 const EXPIRY_BYTES: usize = 4;
 const NAME_END: usize = EXPIRY_BYTES + 17;
@@ -65,7 +65,7 @@ pub struct ListedApp {
 
 /// The details of an app's refresh token that a user's list records.
 #[derive(Clone, Copy, Debug)]
-pub struct AppLine<'a> {
+pub struct RefreshTokenListing<'a> {
     /// The client's id.
     pub client: &'a str,
     /// The session in which the refresh token was issued.
@@ -77,7 +77,7 @@ pub struct AppLine<'a> {
 }
 
 /// The fields common to the lines for sessions and apps.
-pub(super) struct ListLine<'a> {
+pub(super) struct SessionListItem<'a> {
     expires: Wall,
     kind: u8,
     name: [u8; 16],
@@ -107,11 +107,18 @@ impl ListedSession {
         };
         let extra = [&[self.browser][..], &address].concat();
         let (expires, since) = (self.expires, self.since);
-        ListLine { expires, kind: BROWSER, name: self.sid, since, cutoff: latest_cutoff(known), extra: &extra }
-            .write()
+        SessionListItem {
+            expires,
+            kind: BROWSER_LINE,
+            name: self.sid,
+            since,
+            cutoff: latest_cutoff(known),
+            extra: &extra,
+        }
+        .write()
     }
 
-    fn read(line: &ListLine<'_>) -> Option<ListedSession> {
+    fn read(line: &SessionListItem<'_>) -> Option<ListedSession> {
         let (browser, address) = line.extra.split_first()?;
         let address = match address.len() {
             4 => address.first_chunk::<4>().map(|octets| Ipv4Addr::from(*octets).into()),
@@ -122,7 +129,7 @@ impl ListedSession {
     }
 }
 
-impl AppLine<'_> {
+impl RefreshTokenListing<'_> {
     /// The value that lists this app alone, with the beginning and the end of its access. `known` are the cutoffs at the time when the
     /// token was issued.
     pub fn write(&self, since: Wall, expires: Wall, known: &KnownCutoffs) -> EntryValue {
@@ -132,25 +139,25 @@ impl AppLine<'_> {
         let name = std::array::from_fn(|at| if at < CLIENT_BYTES { client[at] } else { sid[at - CLIENT_BYTES] });
         let device = if self.is_device { IS_DEVICE } else { 0 };
         let extra = [device | if self.stays_connected { STAYS_CONNECTED } else { 0 }];
-        ListLine { expires, kind: APP, name, since, cutoff: latest_cutoff(known), extra: &extra }.write()
+        SessionListItem { expires, kind: APP_LINE, name, since, cutoff: latest_cutoff(known), extra: &extra }.write()
     }
 }
 
-impl<'a> ListLine<'a> {
-    fn read(line: &'a [u8]) -> Option<ListLine<'a>> {
+impl<'a> SessionListItem<'a> {
+    fn read(line: &'a [u8]) -> Option<SessionListItem<'a>> {
         let (expires, rest) = line.split_first_chunk()?;
         let (kind, rest) = rest.split_first()?;
         let (name, rest) = rest.split_first_chunk()?;
         let (since, rest) = rest.split_first_chunk()?;
         let (cutoff, extra) = rest.split_first_chunk()?;
         let (expires, since, cutoff) = (decode_time(*expires), decode_time(*since), u64::from_be_bytes(*cutoff));
-        Some(ListLine { expires, kind: *kind, name: *name, since, cutoff, extra })
+        Some(SessionListItem { expires, kind: *kind, name: *name, since, cutoff, extra })
     }
 
     /// Encodes a list that contains only this line.
     fn write(&self) -> EntryValue {
         // The end is rounded up. If the session or token is revoked, the revocation is kept until then, and must not expire first.
-        let (since, expires) = (seconds(self.since), seconds(self.expires).saturating_add(1));
+        let (since, expires) = (saturating_seconds(self.since), saturating_seconds(self.expires).saturating_add(1));
         let head = [&expires.to_be_bytes()[..], &[self.kind], &self.name, &since.to_be_bytes()].concat();
         let line = [&head[..], &self.cutoff.to_be_bytes(), self.extra].concat();
         debug_assert!(line.len() <= MAX_LINE_BYTES, "a line of {} bytes", line.len());
@@ -160,9 +167,9 @@ impl<'a> ListLine<'a> {
 
 /// Merges two lists. Of two lines with one name, the one that ends last stays. Lines that had ended at the time of the last change are
 /// dropped, so no clock is read here.
-pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
+pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let mut lines: BTreeMap<&[u8], &[u8]> = BTreeMap::new();
-    for line in lines_of(one).chain(lines_of(other)) {
+    for line in encoded_lines(one).chain(encoded_lines(other)) {
         let known = lines.entry(&line[EXPIRY_BYTES..NAME_END]).or_insert(line);
         *known = line.max(known);
     }
@@ -171,7 +178,7 @@ pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let mut lines: Vec<&[u8]> = lines.into_values().filter(is_open).collect();
     lines.sort_unstable_by(|one, other| other.cmp(one));
     let kind = |kind: u8| lines.iter().copied().filter(move |line| line[EXPIRY_BYTES] == kind).take(MAX_LISTED);
-    encode_list(modified, kind(BROWSER).chain(kind(APP)))
+    encode_list(modified, kind(BROWSER_LINE).chain(kind(APP_LINE)))
 }
 
 fn encode_list<'a>(last: u32, lines: impl IntoIterator<Item = &'a [u8]>) -> EntryValue {
@@ -189,7 +196,7 @@ fn modified_s(value: &EntryValue) -> u32 {
 }
 
 /// The lines of a list. Stops at the first damaged one.
-fn lines_of(value: &EntryValue) -> impl Iterator<Item = &[u8]> {
+fn encoded_lines(value: &EntryValue) -> impl Iterator<Item = &[u8]> {
     let mut rest = value.bytes().get(EXPIRY_BYTES..).unwrap_or_default();
     std::iter::from_fn(move || {
         let (length, lines) = rest.split_first()?;
@@ -199,7 +206,7 @@ fn lines_of(value: &EntryValue) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-fn seconds(at: Wall) -> u32 {
+fn saturating_seconds(at: Wall) -> u32 {
     u32::try_from(at.seconds()).unwrap_or(u32::MAX)
 }
 
@@ -220,14 +227,14 @@ pub(super) fn short_id(client: &str) -> ShortId {
 }
 
 /// The apps in a user's list, including those whose access has ended.
-pub(super) fn apps_in(list: &EntryValue) -> impl Iterator<Item = (ShortId, ListLine<'_>)> {
-    let apps = lines_of(list).filter_map(ListLine::read).filter(|line| line.kind == APP);
+pub(super) fn app_lines(list: &EntryValue) -> impl Iterator<Item = (ShortId, SessionListItem<'_>)> {
+    let apps = encoded_lines(list).filter_map(SessionListItem::read).filter(|line| line.kind == APP_LINE);
     apps.filter_map(|line| Some((*line.name.first_chunk()?, line)))
 }
 
 impl ListedApp {
     /// Adds a refresh token's line to this summary.
-    fn add(&mut self, line: &ListLine<'_>) {
+    fn add_refresh_token(&mut self, line: &SessionListItem<'_>) {
         let extra = line.extra.first().copied().unwrap_or_default();
         self.since = if self.since == Wall(0) { line.since } else { self.since.min(line.since) };
         self.latest = self.latest.max(line.since);
@@ -239,7 +246,8 @@ impl ListedApp {
 impl View {
     /// The sessions in which a user is signed in, the latest first. There may be others that are not listed.
     pub fn sessions_of(&self, user: &str, now: Wall) -> Vec<ListedSession> {
-        let lines = self.lines(user, BROWSER, now).filter(|line| self.is_open(line, user));
+        let lines =
+            self.session_list_lines(user, BROWSER_LINE, now).filter(|line| self.is_session_active(line, user));
         let mut sessions: Vec<ListedSession> = lines.filter_map(|line| ListedSession::read(&line)).collect();
         sessions.sort_by_key(|session| std::cmp::Reverse((session.since, session.sid)));
         sessions
@@ -248,13 +256,16 @@ impl View {
     /// One of the sessions in [`View::sessions_of`], by its id.
     pub fn listed_session(&self, user: &str, sid: [u8; 16], now: Wall) -> Option<ListedSession> {
         ListedSession::read(
-            &self.lines(user, BROWSER, now).find(|line| line.name == sid && self.is_open(line, user))?,
+            &self
+                .session_list_lines(user, BROWSER_LINE, now)
+                .find(|line| line.name == sid && self.is_session_active(line, user))?,
         )
     }
 
     /// The user for whom a session is listed. This reads the lists of all users.
     pub(crate) fn session_owner(&self, sid: [u8; 16]) -> Option<&str> {
-        let has_session = |list: &EntryValue| lines_of(list).filter_map(ListLine::read).any(|line| line.name == sid);
+        let has_session =
+            |list: &EntryValue| encoded_lines(list).filter_map(SessionListItem::read).any(|line| line.name == sid);
         let mut lists = self.entries.range(list_entry_id(Sub([0; 16]))..=list_entry_id(Sub([u8::MAX; 16])));
         let (list, _) = lists.find(|&(id, _)| self.entries.get(id).is_some_and(has_session))?;
         self.all::<Sub>("").find(|(_, sub)| sub.0 == list.id).map(|(user, _)| &**user)
@@ -270,12 +281,13 @@ impl View {
 
     /// Whether a list of this user has a session that is open.
     pub(super) fn has_session(&self, list: &EntryValue, user: &str, now: Wall) -> bool {
-        let mut sessions = lines_of(list).filter_map(ListLine::read).filter(|line| line.kind == BROWSER);
-        sessions.any(|line| !self.has_expired(line.expires, now) && self.is_open(&line, user))
+        let mut sessions =
+            encoded_lines(list).filter_map(SessionListItem::read).filter(|line| line.kind == BROWSER_LINE);
+        sessions.any(|line| !self.has_expired(line.expires, now) && self.is_session_active(&line, user))
     }
 
     /// Whether the session in this line has not been ended by a logout or a cutoff.
-    fn is_open(&self, line: &ListLine<'_>, user: &str) -> bool {
+    fn is_session_active(&self, line: &SessionListItem<'_>, user: &str) -> bool {
         let has_ended = self.entries.contains(&EntryId::session(line.name));
         !has_ended && !self.has_later_cutoff(&[CutoffSubject::Everybody, CutoffSubject::User(user)], line.cutoff)
     }
@@ -284,7 +296,7 @@ impl View {
     pub fn apps_of(&self, user: &str, now: Wall) -> Vec<ListedApp> {
         let allowed = self.consents(user).filter_map(|(client, _)| Some((client, self.consented_app(user, client)?)));
         let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
-        let lines: Vec<ListLine<'_>> = self.lines(user, APP, now).collect();
+        let lines: Vec<SessionListItem<'_>> = self.session_list_lines(user, APP_LINE, now).collect();
         // Clients are scanned only if the user has a connected app.
         let unstored = self.consents(user).filter(|(_, consent)| consent.client_name.is_some());
         let clients = self.ids(Client::COLLECTION, "").map(|id| &**id).chain(unstored.map(|(client, _)| client));
@@ -294,7 +306,7 @@ impl View {
             for line in
                 lines.iter().filter(|line| line.name.starts_with(&id) && self.is_unrevoked(line, user, client))
             {
-                apps.entry(client).or_default().add(line);
+                apps.entry(client).or_default().add_refresh_token(line);
             }
         }
         apps.into_iter().filter_map(|(client, app)| self.with_client_name(user, client, app)).collect()
@@ -303,18 +315,18 @@ impl View {
     /// The access that one app has to a user's data; `None` if it has none.
     pub fn access_of(&self, user: &str, client: &str, now: Wall) -> Option<ListedApp> {
         let (mut app, id) = (self.consented_app(user, client), short_id(client));
-        for line in self.lines(user, APP, now).filter(|line| line.name.starts_with(&id)) {
+        for line in self.session_list_lines(user, APP_LINE, now).filter(|line| line.name.starts_with(&id)) {
             if self.is_unrevoked(&line, user, client) {
-                app.get_or_insert_default().add(&line);
+                app.get_or_insert_default().add_refresh_token(&line);
             }
         }
         self.with_client_name(user, client, app?)
     }
 
     /// Whether an existing app has any access to a user's data, according to [`View::access_of`].
-    pub(super) fn is_used(&self, client: &str, user: &str, now: Wall) -> bool {
+    pub(super) fn app_has_access(&self, client: &str, user: &str, now: Wall) -> bool {
         let id = short_id(client);
-        let mut lines = self.lines(user, APP, now).filter(|line| line.name.starts_with(&id));
+        let mut lines = self.session_list_lines(user, APP_LINE, now).filter(|line| line.name.starts_with(&id));
         lines.any(|line| self.is_unrevoked(&line, user, client)) || self.consent(user, client).is_some()
     }
 
@@ -322,12 +334,15 @@ impl View {
     /// still listed.
     pub fn last_sign_in(&self, user: &str) -> Option<Wall> {
         let list = self.entries.get(&list_entry_id(*self.get::<Sub>(user)?))?;
-        lines_of(list).filter_map(ListLine::read).map(|line| line.since).max()
+        encoded_lines(list).filter_map(SessionListItem::read).map(|line| line.since).max()
     }
 
     /// Whether one of the user's listed sessions or refresh tokens has not expired, even if it was revoked.
     pub(crate) fn has_unexpired_listing(&self, user: &str, now: Wall) -> bool {
-        self.lines(user, BROWSER, now).chain(self.lines(user, APP, now)).next().is_some()
+        self.session_list_lines(user, BROWSER_LINE, now)
+            .chain(self.session_list_lines(user, APP_LINE, now))
+            .next()
+            .is_some()
     }
 
     /// A user's consent for an app, as an item in their list of connected apps.
@@ -344,21 +359,21 @@ impl View {
     }
 
     /// Whether the refresh token in this line has neither expired nor been revoked.
-    pub(super) fn is_line_valid(&self, line: &ListLine<'_>, user: &str, client: &str, now: Wall) -> bool {
+    pub(super) fn is_line_valid(&self, line: &SessionListItem<'_>, user: &str, client: &str, now: Wall) -> bool {
         !self.has_expired(line.expires, now) && self.is_unrevoked(line, user, client)
     }
 
     /// Whether the refresh token in this line has not been revoked.
-    fn is_unrevoked(&self, line: &ListLine<'_>, user: &str, client: &str) -> bool {
+    fn is_unrevoked(&self, line: &SessionListItem<'_>, user: &str, client: &str) -> bool {
         let stays_connected = line.extra.first().is_some_and(|extra| extra & STAYS_CONNECTED != 0);
-        !self.has_later_cutoff(&Consent::subjects(user, client), line.cutoff)
+        !self.has_later_cutoff(&Consent::cutoff_subjects(user, client), line.cutoff)
             && (stays_connected || !self.has_session_ended(line))
     }
 
-    fn lines(&self, user: &str, kind: u8, now: Wall) -> impl Iterator<Item = ListLine<'_>> {
+    fn session_list_lines(&self, user: &str, kind: u8, now: Wall) -> impl Iterator<Item = SessionListItem<'_>> {
         let user = self.user(user).filter(|user| !user.is_disabled);
         let list = user.and_then(|user| self.entries.get(&list_entry_id(user.sub)));
-        let lines = list.into_iter().flat_map(lines_of).filter_map(ListLine::read);
+        let lines = list.into_iter().flat_map(encoded_lines).filter_map(SessionListItem::read);
         lines.filter(move |line| line.kind == kind && !self.has_expired(line.expires, now))
     }
 
@@ -368,7 +383,7 @@ impl View {
     }
 
     /// Returns true if the session in which the app obtained access has ended.
-    fn has_session_ended(&self, line: &ListLine<'_>) -> bool {
+    fn has_session_ended(&self, line: &SessionListItem<'_>) -> bool {
         let sid = |rest: u8| std::array::from_fn(|at| line.name.get(CLIENT_BYTES + at).copied().unwrap_or(rest));
         self.entries.range(EntryId::session(sid(0))..=EntryId::session(sid(0xff))).next().is_some()
     }

@@ -18,12 +18,12 @@ use crate::mutants::mutate;
 #[derive(Clone, Debug, Default)]
 pub struct SettingsIndex {
     sections: OrdMap<SectionName, Arc<MergedSection>>,
-    removals: OrdMap<SectionName, Arc<Removal>>,
+    removals: OrdMap<SectionName, Arc<UserSourceRemoval>>,
 }
 
 /// The removal of a source of users.
 #[derive(Debug)]
-struct Removal {
+struct UserSourceRemoval {
     /// The writes that removed it.
     dots: Vec<Dot>,
     /// The issuers of its accounts, according to all concurrent values.
@@ -32,7 +32,7 @@ struct Removal {
 
 impl SettingsIndex {
     /// The index of these cells.
-    pub fn of(cells: &DottedStore<CellId, Value>) -> SettingsIndex {
+    pub fn from_cells(cells: &DottedStore<CellId, Value>) -> SettingsIndex {
         let mut index = SettingsIndex::default();
         let from_first = cells.range(CellId::of::<StoredSection>("")..);
         for (id, cell) in from_first.take_while(|(id, _)| id.collection == StoredSection::COLLECTION) {
@@ -46,7 +46,7 @@ impl SettingsIndex {
         self.sections.remove(&name);
         self.removals.remove(&name);
         let Some(cell) = cell else { return };
-        if let Some(merged) = MergedSection::of(&name, cell) {
+        if let Some(merged) = MergedSection::from_cell(&name, cell) {
             self.sections.insert(name, Arc::new(merged));
             return;
         }
@@ -54,14 +54,14 @@ impl SettingsIndex {
         let dots = values().filter(|(_, value)| value.is_removed).map(|(dot, _)| dot).collect();
         let issuers = values().filter_map(|(_, value)| value.account_issuer(&name)).collect();
         if name.is_user_source() {
-            self.removals.insert(name, Arc::new(Removal { dots, issuers }));
+            self.removals.insert(name, Arc::new(UserSourceRemoval { dots, issuers }));
         }
     }
 }
 
 impl View {
     /// Updates the index of settings after a cell has changed.
-    pub fn note_settings(&mut self, cell: &CellId) {
+    pub fn update_settings_index(&mut self, cell: &CellId) {
         if cell.collection == StoredSection::COLLECTION {
             self.settings.update(&cell.id, self.cells.get(cell));
         }

@@ -1,4 +1,5 @@
-//! Combines the concurrent values of a section, and derives the provider that the result describes.
+//! Merges the concurrent values of a settings section, and builds the upstream provider or directory that it
+//! configures.
 
 use std::collections::BTreeSet;
 
@@ -14,11 +15,11 @@ use crate::time::Wall;
 pub(super) const TRUST_FLAGS: [(&str, bool, bool); 4] =
     [("trust_email", false, false), ("new_users", true, false), ("pkce", true, true), ("require_nonce", true, true)];
 /// Keys that grant access, each with the keys on which all concurrent values must agree for it to stay set.
-pub(super) const UNANIMOUS: [(&str, &[&str]); 2] =
+pub(super) const KEYS_REQUIRING_AGREEMENT: [(&str, &[&str]); 2] =
     [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
 /// The name and the issuer of the directory.
 const DIRECTORY: &str = "directory";
-const GITHUB: &str = "https://github.com";
+const GITHUB_URL: &str = "https://github.com";
 
 /// A section that is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ pub struct MergedSection {
 
 impl MergedSection {
     /// Merges a section's cell. `None` if the section was removed, or has a value that this build cannot read.
-    pub(super) fn of(name: &SectionName, cell: &Cell<Value>) -> Option<MergedSection> {
+    pub(super) fn from_cell(name: &SectionName, cell: &Cell<Value>) -> Option<MergedSection> {
         let read =
             |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<StoredSection>(value)? });
         let mut all: Vec<Sibling<&StoredSection>> = cell.siblings().map(read).collect::<Option<_>>()?;
@@ -56,19 +57,19 @@ impl MergedSection {
             (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_withheld));
         if trigger(Mutant::LaxerSettingWins, merged.is_none() && name.is_user_source()) {
             for other in &versions {
-                is_suspended |= !settings.restrict(&other.settings);
+                is_suspended |= !settings.intersect_permissions(&other.settings);
             }
         }
         if let (None, SectionName::General(section)) = (merged, name) {
             for key in section.keys() {
-                let strictest = versions.iter().map(|it| &it.settings).max_by_key(|it| key.rank(it))?;
+                let strictest = versions.iter().map(|it| &it.settings).max_by_key(|it| key.strictness(it))?;
                 settings.values.remove(key.name);
                 settings.values.extend(strictest.values.get(key.name).map(|it| (key.name.to_owned(), it.clone())));
             }
         }
         // If every version manages a group, the provider must still remove its members when no mapping is left.
         let mapped = |version: &&StoredSection| {
-            BTreeSet::from_iter(version.settings.mappings().into_iter().map(|(_, group)| group))
+            BTreeSet::from_iter(version.settings.group_mappings().into_iter().map(|(_, group)| group))
         };
         let managed_groups = versions
             .iter()
@@ -91,7 +92,7 @@ impl MergedSection {
 impl SectionSettings {
     /// Removes every permission that `other` does not grant. Returns false if no allowed group remains, which an empty
     /// list cannot express.
-    fn restrict(&mut self, other: &SectionSettings) -> bool {
+    fn intersect_permissions(&mut self, other: &SectionSettings) -> bool {
         for (key, default, stricter) in TRUST_FLAGS {
             if other.flag(key).unwrap_or(default) != stricter {
                 continue;
@@ -101,7 +102,7 @@ impl SectionSettings {
                 false => self.values.insert(key.to_owned(), SettingValue::Flag(stricter)),
             };
         }
-        for (key, compared) in UNANIMOUS {
+        for (key, compared) in KEYS_REQUIRING_AGREEMENT {
             if self.first_difference(other, compared).is_some() {
                 self.values.remove(key);
             }
@@ -133,7 +134,7 @@ impl SectionSettings {
             adds_users: self.flag("new_users").unwrap_or(true),
             trusts_email: self.flag("trust_email").unwrap_or(false),
             groups_claim: self.text_or("groups_claim", "groups"),
-            groups: self.mappings(),
+            groups: self.group_mappings(),
             ..Upstream::default()
         };
         match section {
@@ -145,15 +146,15 @@ impl SectionSettings {
                 is_kerberos_manual: self.flag("kerberos_manual") == Some(true),
                 ..common.with_hbac_group(self.text("hbac_group"))
             }),
-            SectionName::Upstream(name) => Some(self.upstream(name, common)),
+            SectionName::Upstream(name) => Some(self.build_upstream(name, common)),
         }
     }
 
-    fn upstream(&self, name: &str, common: Upstream) -> Upstream {
+    fn build_upstream(&self, name: &str, common: Upstream) -> Upstream {
         let text = |key: &str| self.text(key).to_owned();
         let (protocol, base_url, issuer) = match self.text("type") {
             "github" => {
-                let base_url = self.text_or("base_url", GITHUB);
+                let base_url = self.text_or("base_url", GITHUB_URL);
                 let issuer = format!("{base_url}/login/oauth");
                 (UpstreamProtocol::GitHub, base_url, issuer)
             }
@@ -173,7 +174,7 @@ impl SectionSettings {
             userinfo_endpoint: text("userinfo_endpoint"),
             base_url,
             scopes: self.list("scopes").to_vec(),
-            claims: self.pairs("claims", |text| text.split_once(" = ")),
+            claims: self.parse_pairs("claims", |text| text.split_once(" = ")),
             auth_method: match self.text("token_endpoint_auth_method") {
                 "client_secret_basic" => Some(UpstreamAuthMethod::SecretBasic),
                 "client_secret_post" => Some(UpstreamAuthMethod::SecretPost),
@@ -187,8 +188,8 @@ impl SectionSettings {
         }
     }
 
-    fn mappings(&self) -> Vec<(String, String)> {
-        self.pairs("groups", |text| text.rsplit_once(" = "))
+    fn group_mappings(&self) -> Vec<(String, String)> {
+        self.parse_pairs("groups", |text| text.rsplit_once(" = "))
     }
 
     fn text_or(&self, key: &str, default: &str) -> String {
@@ -196,7 +197,7 @@ impl SectionSettings {
     }
 
     /// The mappings in a list, which are stored as `left = right`. Other items, such as LDAP subtrees, are skipped.
-    fn pairs(&self, key: &str, split: fn(&str) -> Option<(&str, &str)>) -> Vec<(String, String)> {
+    fn parse_pairs(&self, key: &str, split: fn(&str) -> Option<(&str, &str)>) -> Vec<(String, String)> {
         let pairs = self.list(key).iter().filter_map(|item| split(item));
         pairs.map(|(left, right)| (left.to_owned(), right.to_owned())).collect()
     }

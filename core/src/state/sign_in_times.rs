@@ -15,9 +15,9 @@ const EXPIRY_STEP_S: u64 = 10 * DAY_S;
 const PRECISION_S: u32 = 3600;
 
 /// The record of when recording began. Its timestamp is inverted, so that the earliest one wins.
-const START: EntryId = EntryId::new(EntryKind::LISTED, *b"sign-in-times-v1");
+const RECORDING_START_ID: EntryId = EntryId::new(EntryKind::LISTED, *b"sign-in-times-v1");
 
-fn record_of(sub: Sub) -> EntryId {
+fn sign_in_record_id(sub: Sub) -> EntryId {
     let hash = blake3::derive_key("symbolon 2026 last sign-in", &sub.0);
     EntryId::new(EntryKind::LISTED, std::array::from_fn(|at| hash[at]))
 }
@@ -29,27 +29,30 @@ impl View {
 
     /// The entries that record a sign-in, with their expiries.
     pub(crate) fn sign_in_records(&self, sub: Sub, now: Wall) -> Vec<(EntryId, EntryValue, Wall)> {
-        let (id, seconds) = (record_of(sub), u32::try_from(now.seconds()).unwrap_or(u32::MAX));
+        let (id, seconds) = (sign_in_record_id(sub), u32::try_from(now.seconds()).unwrap_or(u32::MAX));
         if !self.supports(Capability::SIGN_IN_TIMES) {
             return Vec::new();
         }
         let expiry = Wall::from_seconds((now.seconds() + RETENTION_S).next_multiple_of(EXPIRY_STEP_S));
         let is_due = self.recorded_seconds(id).is_none_or(|last| seconds.saturating_sub(last) >= PRECISION_S);
-        let extends_start = self.entries.expiry(&START).is_none_or(|known| known < expiry)
+        let extends_start = self.entries.expiry(&RECORDING_START_ID).is_none_or(|known| known < expiry)
             && self.members_without(Capability::SIGN_IN_TIMES).is_empty();
-        let records = is_due.then_some((id, seconds)).into_iter().chain(extends_start.then_some((START, !seconds)));
+        let records = is_due
+            .then_some((id, seconds))
+            .into_iter()
+            .chain(extends_start.then_some((RECORDING_START_ID, !seconds)));
         records.map(|(id, seconds)| (id, EntryValue::new(&seconds.to_be_bytes()), expiry)).collect()
     }
 
     /// Like [`View::last_sign_in`], but known for 180 days, and possibly up to an hour too early.
     pub fn last_recorded_sign_in(&self, user: &str) -> Option<Wall> {
-        let recorded = self.recorded_seconds(record_of(*self.get::<Sub>(user)?));
+        let recorded = self.recorded_seconds(sign_in_record_id(*self.get::<Sub>(user)?));
         recorded.map(|seconds| Wall::from_seconds(seconds.into())).max(self.last_sign_in(user))
     }
 
     /// Since when all members have recorded sign-ins. `None` if one of them does not.
     pub fn sign_ins_recorded_since(&self) -> Option<Wall> {
-        let start = !self.recorded_seconds(START)?;
+        let start = !self.recorded_seconds(RECORDING_START_ID)?;
         self.members_without(Capability::SIGN_IN_TIMES).is_empty().then(|| Wall::from_seconds(start.into()))
     }
 }

@@ -13,7 +13,7 @@ use super::{AppProtocol, Client, Collection, CollectionValue, View};
 use crate::config::MAX_APP_ORIGINS;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
-use crate::uri::Components;
+use crate::uri::UriComponents;
 
 /// The limits of a DNS name and its labels (RFC 1035, section 2.3.4).
 const MAX_HOST_BYTES: usize = 253;
@@ -37,7 +37,7 @@ pub struct AppOrigin {}
 
 /// Why an origin has no app.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SiteFault {
+pub enum SiteLookupError {
     /// No app has the origin, or a wildcard that covers it.
     Unregistered,
     /// Several apps registered the origin concurrently. None of them serves it until only one is left.
@@ -90,7 +90,7 @@ impl SiteOrigin {
     }
 
     /// The origin of an absolute URL.
-    pub fn of_url(url: &str) -> Option<SiteOrigin> {
+    pub fn from_url(url: &str) -> Option<SiteOrigin> {
         SiteOrigin::new(url.split_once("://")?.0, crate::uri::authority(url))
     }
 
@@ -110,7 +110,7 @@ impl SiteOrigin {
     }
 
     /// The wildcard that covers this origin. As in certificates, `*` stands for exactly one label.
-    fn wildcard(&self) -> Option<String> {
+    fn covering_wildcard(&self) -> Option<String> {
         let (scheme, rest) = self.0.split_once("://")?;
         Some([scheme, "://*.", rest.split_once('.')?.1].concat())
     }
@@ -165,7 +165,7 @@ pub fn normalized_origin(typed: &str) -> Result<String, Invalid> {
         || refuse(format!("{shown:?} is not an origin such as https://wiki.example.org or https://*.home.example"));
     let typed = Some(typed.trim()).filter(|typed| typed.len() <= MAX_TYPED_BYTES).ok_or_else(malformed)?;
     let url = if typed.contains("://") { typed.to_owned() } else { format!("https://{typed}") };
-    let url = Components::parse(&url).filter(|url| url.default_port().is_some() && url.user.is_empty());
+    let url = UriComponents::parse(&url).filter(|url| url.default_port().is_some() && url.user.is_empty());
     let (url, host) = url.and_then(|url| Some((url, url.host?))).ok_or_else(malformed)?;
     if !matches!(url.path, "" | "/") || !url.suffix.is_empty() {
         return Err(refuse(format!(
@@ -195,17 +195,17 @@ impl View {
     ///
     /// # Errors
     /// If no app or more than one has the origin.
-    pub fn app_at_site(&self, site: &SiteOrigin) -> Result<&str, SiteFault> {
+    pub fn app_at_site(&self, site: &SiteOrigin) -> Result<&str, SiteLookupError> {
         let owner = |origin: &str| {
             let mut owners = self.apps_with_origin(origin);
             let first = owners.next()?;
-            Some(if owners.next().is_some() { Err(SiteFault::Contested) } else { Ok(first) })
+            Some(if owners.next().is_some() { Err(SiteLookupError::Contested) } else { Ok(first) })
         };
-        let by_wildcard = || owner(&site.wildcard()?).filter(|_| !self.is_issuer_origin(site));
+        let by_wildcard = || owner(&site.covering_wildcard()?).filter(|_| !self.is_issuer_origin(site));
         let found = mutate!(WildcardBeatsExactOrigin, owner(site.as_str()).or_else(by_wildcard), {
             by_wildcard().or_else(|| owner(site.as_str()))
         });
-        found.unwrap_or(Err(SiteFault::Unregistered))
+        found.unwrap_or(Err(SiteLookupError::Unregistered))
     }
 
     /// The IDs of the apps that list exactly this normalized origin or wildcard.
@@ -228,7 +228,7 @@ impl View {
     }
 
     fn is_issuer_origin(&self, site: &SiteOrigin) -> bool {
-        SiteOrigin::of_url(&self.config.issuer).as_ref() == Some(site)
+        SiteOrigin::from_url(&self.config.issuer).as_ref() == Some(site)
     }
 
     /// Normalizes the origins that an administrator gives an app, and removes duplicates. The app's `known` origins are

@@ -1,5 +1,5 @@
-//! Denials: deleted clients, withdrawn signing keys and disabled users. Of concurrent values, a denial wins. Only a reinstatement
-//! whose author had seen the denial lifts it.
+//! The status cells that mark clients as deleted, signing keys as withdrawn and users as disabled. Such a *denial*
+//! wins over concurrent values. Only a reinstatement whose author had seen the denial lifts it.
 
 use super::{Collection, Value};
 
@@ -26,12 +26,12 @@ const REINSTATED: &[u8] = &[1];
 const ENABLED_WITH_FORMER_SUBJECTS: &[u8] = &[2];
 
 /// The value that denies.
-pub fn denied() -> Value {
+pub fn denied_value() -> Value {
     Value::from_bytes(DENIED)
 }
 
 /// The value that lifts a denial.
-pub fn reinstated() -> Value {
+pub fn reinstated_value() -> Value {
     Value::from_bytes(REINSTATED)
 }
 
@@ -47,6 +47,10 @@ pub(super) fn needs_former_subjects(value: &Value) -> bool {
 }
 
 /// Whether a value denies. An unknown value from a newer build counts as a denial, so that the check fails closed.
-pub(super) fn denies(value: &Value) -> bool {
+pub(super) fn is_denial(value: &Value) -> bool {
     value.raw() != REINSTATED
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{denied_value as denied, reinstated_value as reinstated};

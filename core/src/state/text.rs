@@ -2,7 +2,7 @@
 
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
-pub use crate::uri::is_on_this_machine;
+pub use crate::uri::is_loopback_or_private_scheme;
 use crate::uri::{host_and_port, split_scheme};
 
 /// The maximum length of a login name or group name.
@@ -73,7 +73,7 @@ const SYSTEM_PREFIXES: [&str; 6] = ["firefox", "googlechrome", "microsoft-edge",
 /// Schemes with such a prefix that Windows assigns to apps for their redirect URIs.
 const WINDOWS_APP_SCHEMES: [&str; 2] = ["ms-app", "ms-appx-web"];
 /// An example of a public address, for error messages.
-const EXAMPLE: &str = "https://app.example/callback";
+const EXAMPLE_URI: &str = "https://app.example/callback";
 
 /// Checks a redirect URI: a web address, or a private-use scheme of an app. RFC 8252, section 7.1, asks for a dot in such a
 /// scheme, but many apps have none. Only an administrator may register a system scheme. A fragment is never allowed (RFC 6749, section 3.1.2).
@@ -89,7 +89,7 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, by_admin: bool)
         );
     }
     let Some((scheme, rest)) = split_scheme(uri) else {
-        return refuse(&format!("must be an absolute URI, such as {EXAMPLE}"));
+        return refuse(&format!("must be an absolute URI, such as {EXAMPLE_URI}"));
     };
     if matches!(scheme.as_str(), "https" | "http") {
         return check_host(rest).or_else(&refuse);
@@ -125,7 +125,7 @@ pub(crate) fn check_https_url(field: &'static str, address: &str) -> Result<(), 
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{address:?}: {problem}")));
     check_characters(field, address)?;
     match split_scheme(address) {
-        Some((scheme, rest)) if scheme == "https" || scheme == "http" && is_on_this_machine(address) => {
+        Some((scheme, rest)) if scheme == "https" || scheme == "http" && is_loopback_or_private_scheme(address) => {
             check_host(rest).or_else(&refuse)
         }
         _ => {
@@ -172,3 +172,7 @@ fn check_host(rest: &str) -> Result<(), &'static str> {
         _ => Ok(()),
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::is_loopback_or_private_scheme as is_on_this_machine;

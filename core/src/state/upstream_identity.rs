@@ -89,7 +89,7 @@ impl UpstreamIdentity {
     }
 
     /// The cell that lists an account under a login name.
-    pub fn listing(user: &str, account: &str) -> CellId {
+    pub fn listing_cell_id(user: &str, account: &str) -> CellId {
         CellId::of::<UpstreamIdentity>(format!("{user}{SEPARATOR}{account}"))
     }
 
@@ -156,24 +156,24 @@ impl View {
     }
 
     /// The groups that this user has because of an account. Concurrent values are combined.
-    pub fn groups_through(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
-        let records = self.records_of(&UpstreamIdentity::groups_id(account), user, sub);
+    pub fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
+        let records = self.user_identity_records(&UpstreamIdentity::groups_id(account), user, sub);
         records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect()
     }
 
     /// The concurrent values that record an account as the source of this user's profile.
     pub(crate) fn source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
-        self.records_of(&UpstreamIdentity::source_id(account), user, sub)
+        self.user_identity_records(&UpstreamIdentity::source_id(account), user, sub)
     }
 
     /// The latest recorded sign-in of an account's owner with that account.
     pub(crate) fn last_provider_sign_in(&self, account: &str, owner: &UpstreamIdentity) -> Option<Wall> {
-        let records = self.records_of(&UpstreamIdentity::sign_in_id(account), &owner.user, owner.sub);
+        let records = self.user_identity_records(&UpstreamIdentity::sign_in_id(account), &owner.user, owner.sub);
         records.into_iter().map(|record| record.added).max()
     }
 
     /// The concurrent values of a cell that belong to this user, and not to a former owner of the account.
-    fn records_of(&self, id: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
+    fn user_identity_records(&self, id: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
         let siblings = self.cell(UpstreamIdentity::COLLECTION, id).into_iter().flat_map(|cell| cell.siblings());
         let read = siblings.filter_map(|it| it.value.read::<UpstreamIdentity>());
         read.filter(|one| one.user == user && one.sub == sub).collect()

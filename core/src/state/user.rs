@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::claims::{self, ClaimTypes, Claims};
 use super::text::{MAX_URI_BYTES, check_text};
 use super::{Collection, CollectionValue, attributes};
-use crate::crdt::hex_of;
+use crate::crdt::to_hex;
 use crate::fault::Invalid;
 use crate::time::Wall;
 
@@ -233,8 +233,8 @@ impl CollectionValue for Profile {
             return Err(Invalid::new("email", "must be an email address such as ada@example.org"));
         }
         self.address.as_ref().map_or(Ok(()), Address::check)?;
-        attributes::check("attributes", self.attributes.as_ref())?;
-        claims::check(self.claims.as_ref(), self.claim_types.as_ref())
+        attributes::validate_attributes("attributes", self.attributes.as_ref())?;
+        claims::validate_claims(self.claims.as_ref(), self.claim_types.as_ref())
     }
 
     fn person(&self) -> Option<Sub> {
@@ -298,8 +298,8 @@ impl Sub {
 
     /// The identifier of a user from the users file. Every node derives the same one from the names: a version 8 UUID (RFC 9562, section
     /// 5.8).
-    pub fn of_file(cluster: &str, user: &str) -> Sub {
-        let mut sub = Sub::derived("symbolon 2026 subject of a user of the users file", &[cluster, user]);
+    pub fn for_file_user(cluster: &str, user: &str) -> Sub {
+        let mut sub = Sub::derive_uuid("symbolon 2026 subject of a user of the users file", &[cluster, user]);
         sub.0[7] &= !Sub::EXTERNAL_BIT;
         sub
     }
@@ -307,18 +307,18 @@ impl Sub {
     /// Derives the identifier of a user from an upstream provider. It is deterministic, because the first sign-in may
     /// happen on several nodes at once. `before` is the account's last owner and its number of ownership changes, so
     /// a deleted user who returns gets a new identifier.
-    pub fn of_upstream(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub {
+    pub fn for_upstream_user(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub {
         let before = before.map_or_else(String::new, |(sub, changes)| format!("{sub} {changes}"));
         let context = "symbolon 2026 subject of somebody from another provider";
-        let mut sub = Sub::derived(context, &[cluster, identity, &before]);
+        let mut sub = Sub::derive_uuid(context, &[cluster, identity, &before]);
         sub.0[7] |= Sub::EXTERNAL_BIT;
         sub
     }
 
     /// The identifier of an imported user whose `sub` is missing or is not a usable UUID. Every node derives the same one.
-    pub(crate) fn of_import(cluster: &str, user: &str, seed: &str, generation: u32) -> Sub {
+    pub(crate) fn for_imported_user(cluster: &str, user: &str, seed: &str, generation: u32) -> Sub {
         let parts = [cluster, user, seed, &generation.to_string()];
-        let mut sub = Sub::derived("symbolon 2026 subject of an imported user", &parts);
+        let mut sub = Sub::derive_uuid("symbolon 2026 subject of an imported user", &parts);
         sub.0[7] &= !Sub::EXTERNAL_BIT;
         sub
     }
@@ -339,7 +339,7 @@ impl Sub {
         self.0[6] >> 4 == 8 && self.0[7] & Sub::EXTERNAL_BIT != 0
     }
 
-    pub(crate) fn derived(context: &str, parts: &[&str]) -> Sub {
+    pub(crate) fn derive_uuid(context: &str, parts: &[&str]) -> Sub {
         let text = parts.join("\n");
         let hash = blake3::derive_key(context, text.as_bytes());
         let mut bytes = [0; 16];
@@ -352,7 +352,7 @@ impl Sub {
 
 impl fmt::Display for Sub {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digits = hex_of(&self.0);
+        let digits = to_hex(&self.0);
         let part = |from: usize, to: usize| std::str::from_utf8(&digits[from..to]).expect("hex digits are text");
         write!(f, "{}-{}-{}-{}-{}", part(0, 8), part(8, 12), part(12, 16), part(16, 20), part(20, 32))
     }

@@ -1,6 +1,5 @@
-//! User codes (RFC 8628): a device shows one, and the user types it in a browser to approve the device. An entry
-//! replicates to all nodes what the device asked for, and then the answer. It does not contain the code itself, only a
-//! hash.
+//! User codes (RFC 8628): a device shows one, and the user types it in a browser to approve the device. A replicated
+//! entry stores the device's request, and then the user's decision. It contains only a hash of the code.
 
 use std::fmt;
 
@@ -51,7 +50,7 @@ impl UserCode {
     }
 
     /// The entry of the code.
-    pub fn entry(self) -> EntryId {
+    pub fn entry_id(self) -> EntryId {
         let hash = blake3::Hasher::new().update(b"symbolon user code\0").update(&self.0).finalize();
         EntryId::new(EntryKind::USER_CODE, std::array::from_fn(|at| hash.as_bytes()[at]))
     }
@@ -97,8 +96,8 @@ impl<'a> DeviceRequest<'a> {
     }
 }
 
-/// Joins two values. An answer replaces the pending request that it answers. Any other difference denies the request.
-pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
+/// Merges two values. A decision replaces its pending request. Any other difference denies the request.
+pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
     use DeviceRequest::{Allowed, Denied, Pending};
     match (DeviceRequest::read(one), DeviceRequest::read(other)) {
         _ if one == other => one.clone(),

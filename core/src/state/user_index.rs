@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::name::normalize_name;
-use super::search::{names, word_suffixes};
+use super::search::{searchable_names, word_suffixes};
 use super::{Alias, CellId, CollectionValue, Membership, Namespace, Profile, UserRange, Value, View};
 use crate::crdt::{Cell, VersionVector};
 
@@ -22,7 +22,7 @@ pub struct UserIndex {
     /// The changes that the index includes.
     vector: VersionVector,
     /// The blocks of the index, in the order of the sorted list of users.
-    blocks: Vec<Block>,
+    blocks: Vec<UserBlock>,
     /// The number of members of each group.
     sizes: Arc<GroupSizes>,
     /// True if a membership may have been removed and its empty cell dropped. Then all groups have to be counted again.
@@ -33,7 +33,7 @@ pub struct UserIndex {
 type GroupSizes = BTreeMap<Arc<str>, usize>;
 
 /// A run of consecutive users in the sorted list.
-struct Block {
+struct UserBlock {
     /// The last login name in this block; `None` if the block reaches the end of the list.
     until: Option<Arc<str>>,
     /// The sorted hashes of these users' name prefixes and groups.
@@ -49,7 +49,7 @@ type ShortHash = u16;
 
 impl UserIndex {
     /// Indexes all users in a view.
-    pub fn of(view: &View) -> UserIndex {
+    pub fn from_view(view: &View) -> UserIndex {
         let blocks = build_blocks(view, &UserRange::after(""));
         let mut sizes = GroupSizes::new();
         blocks.iter().for_each(|block| add_sizes(&mut sizes, block));
@@ -64,11 +64,11 @@ impl UserIndex {
         }
         // The view lacks changes that the index includes, which means that a database was lost.
         if !now.covers(&self.vector) {
-            *self = UserIndex::of(view);
+            *self = UserIndex::from_view(view);
             return;
         }
         self.needs_recount |= !self.vector.covers(view.cells.floor());
-        for changed in view.cells.uncovered(&self.vector) {
+        for changed in view.cells.uncovered_keys(&self.vector) {
             self.index_change(view, &changed);
         }
         self.vector = now.clone();
@@ -109,7 +109,7 @@ impl UserIndex {
             new.iter().for_each(|block| add_sizes(sizes, block));
             self.blocks.splice(at..=at, new);
         } else if changed.collection == Membership::COLLECTION {
-            self.count(view, at);
+            self.recount_block(view, at);
         }
     }
 
@@ -119,8 +119,8 @@ impl UserIndex {
     }
 
     /// Counts the members of each group in one block again.
-    fn count(&mut self, view: &View, at: usize) {
-        let new = view.sizes_in(&self.block_range(at)).into_iter().collect();
+    fn recount_block(&mut self, view: &View, at: usize) {
+        let new = view.group_sizes_in_range(&self.block_range(at)).into_iter().collect();
         let sizes = Arc::make_mut(&mut self.sizes);
         subtract_sizes(sizes, &self.blocks[at]);
         self.blocks[at].sizes = new;
@@ -150,20 +150,20 @@ impl UserIndex {
     pub fn group_sizes(&mut self, view: &View) -> Arc<GroupSizes> {
         // A view that is older than the index would bring back removed memberships.
         if self.needs_recount && self.vector == *view.cells.vector() {
-            (0..self.blocks.len()).for_each(|at| self.count(view, at));
+            (0..self.blocks.len()).for_each(|at| self.recount_block(view, at));
             self.needs_recount = false;
         }
         self.sizes.clone()
     }
 }
 
-fn add_sizes(sizes: &mut GroupSizes, block: &Block) {
+fn add_sizes(sizes: &mut GroupSizes, block: &UserBlock) {
     for (group, size) in &block.sizes {
         *sizes.entry(group.clone()).or_default() += size;
     }
 }
 
-fn subtract_sizes(sizes: &mut GroupSizes, block: &Block) {
+fn subtract_sizes(sizes: &mut GroupSizes, block: &UserBlock) {
     for (group, size) in &block.sizes {
         let all = sizes.entry(group.clone()).or_default();
         *all -= size;
@@ -174,8 +174,8 @@ fn subtract_sizes(sizes: &mut GroupSizes, block: &Block) {
 }
 
 /// Builds the index blocks for a part of the list of users.
-fn build_blocks(view: &View, part: &UserRange) -> Vec<Block> {
-    let mut users = view.profiles(part).peekable();
+fn build_blocks(view: &View, part: &UserRange) -> Vec<UserBlock> {
+    let mut users = view.profile_cells(part).peekable();
     let (mut blocks, mut after) = (Vec::new(), part.after.clone());
     loop {
         let (mut hashes, mut last) = (Vec::new(), None);
@@ -187,12 +187,12 @@ fn build_blocks(view: &View, part: &UserRange) -> Vec<Block> {
         let until = next.clone().or_else(|| part.until.clone());
         let slice = UserRange { after, until: until.clone() };
         view.user_aliases(&slice).for_each(|(_, alias)| hash_name(alias, &mut hashes));
-        let sizes: Box<[_]> = view.sizes_in(&slice).into_iter().collect();
+        let sizes: Box<[_]> = view.group_sizes_in_range(&slice).into_iter().collect();
         hashes.extend(sizes.iter().map(|(group, _)| group_hash(group)));
         hashes.sort_unstable();
         hashes.dedup();
         hashes.shrink_to_fit();
-        blocks.push(Block { until, hashes, sizes, changes: 0 });
+        blocks.push(UserBlock { until, hashes, sizes, changes: 0 });
         match next {
             Some(next) => after = next,
             None => return blocks,
@@ -201,7 +201,7 @@ fn build_blocks(view: &View, part: &UserRange) -> Vec<Block> {
 }
 
 fn hash_names(user: &str, cell: &Cell<Value>, hashes: &mut Vec<ShortHash>) {
-    names(user, cell).for_each(|name| hash_name(name, hashes));
+    searchable_names(user, cell).for_each(|name| hash_name(name, hashes));
 }
 
 fn hash_name(name: &str, hashes: &mut Vec<ShortHash>) {

@@ -25,7 +25,7 @@ use crate::mutants::mutate;
 pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex);
 
 /// The CBOR keys of two fields of [`Profile`].
-const EMAIL: u32 = 8;
+const EMAIL_KEY: u32 = 8;
 const EMAIL_VERIFIED: u32 = 9;
 
 /// A truncated hash of a normalized name. Users whose names collide share a list.
@@ -33,7 +33,7 @@ type NameBucket = u16;
 
 impl UserNameIndex {
     /// The index of all users in a store.
-    pub fn of(cells: &DottedStore<CellId, Value>) -> UserNameIndex {
+    pub fn from_cells(cells: &DottedStore<CellId, Value>) -> UserNameIndex {
         let first = CellId::new(Profile::COLLECTION, "");
         let users = cells.range(first..).take_while(|(cell, _)| cell.collection == Profile::COLLECTION);
         let mut listed: Vec<(NameBucket, Arc<str>)> = Vec::new();
@@ -42,7 +42,7 @@ impl UserNameIndex {
         }
         listed.sort_unstable();
         listed.dedup();
-        let mut aliases = UserNameIndex(OrdMap::new(), SubjectIndex::of(cells));
+        let mut aliases = UserNameIndex(OrdMap::new(), SubjectIndex::from_cells(cells));
         for users in listed.chunk_by(|one, next| one.0 == next.0) {
             aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
         }
@@ -50,8 +50,8 @@ impl UserNameIndex {
     }
 
     /// Updates the index after a user's profile changed.
-    pub fn note(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
-        self.1.note(cells, changed);
+    pub fn update_user(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
+        self.1.update_for_cell(cells, changed);
         if changed.collection != Profile::COLLECTION {
             return;
         }
@@ -60,7 +60,7 @@ impl UserNameIndex {
     }
 
     /// The index of users by subject identifier.
-    pub(super) fn subjects(&self) -> &SubjectIndex {
+    pub(super) fn subject_index(&self) -> &SubjectIndex {
         &self.1
     }
 
@@ -76,7 +76,7 @@ impl UserNameIndex {
         self.0.insert(at, users);
     }
 
-    fn candidates(&self, form: &str) -> &[Arc<str>] {
+    fn candidate_users(&self, form: &str) -> &[Arc<str>] {
         self.0.get(&bucket_of(form)).map_or(&[], |users| &users[..])
     }
 }
@@ -85,7 +85,7 @@ impl View {
     /// Resolves typed input to a login name: by the exact name, its normalized form, an alias, or a verified email
     /// address that only one user has.
     pub fn find_user(&self, typed: &str) -> Option<Arc<str>> {
-        self.find_named(typed).or_else(|| self.find_by_address(typed))
+        self.find_by_username(typed).or_else(|| self.find_by_address(typed))
     }
 
     /// Resolves typed input to a login name, or normalizes it if no user matches. Failed sign-ins are counted under
@@ -96,7 +96,7 @@ impl View {
 
     /// The same as [`View::find_user`], for login names and aliases only. If several users have names with the same form, each is found
     /// only by their exact name.
-    pub fn find_named(&self, typed: &str) -> Option<Arc<str>> {
+    pub fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
         mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_key(typed)) });
         self.find_by_key(typed).or_else(by_alias)
@@ -105,7 +105,7 @@ impl View {
     fn find_by_key(&self, typed: &str) -> Option<Arc<str>> {
         let (spelled, form) = (display_form(typed), normalize_name(typed));
         let exact = [typed, &spelled, &form].into_iter().find(|name| self.user(name).is_some());
-        exact.map(Arc::from).or_else(|| unique(self.namesakes(&form)))
+        exact.map(Arc::from).or_else(|| only_user(self.users_by_normalized_name(&form)))
     }
 
     /// The same as [`View::find_user`], for e-mail addresses only. An address that two users have finds neither of them.
@@ -116,9 +116,9 @@ impl View {
         let typed = normalize_name(typed);
         let has_address =
             |user: User<'_>| user.profile.verified_address().is_some_and(|address| normalize_name(address) == typed);
-        let candidates = self.aliases.candidates(&typed).iter();
+        let candidates = self.aliases.candidate_users(&typed).iter();
         let candidates = candidates.filter(|user| has_name(&self.cells, user, |name| name == typed));
-        unique(candidates.filter(|user| self.user(user).is_some_and(has_address)))
+        only_user(candidates.filter(|user| self.user(user).is_some_and(has_address)))
     }
 
     /// The only user who has this email address without having verified it. Such an address never signs a user in, but
@@ -129,7 +129,7 @@ impl View {
             profile.verified_address().is_none()
                 && profile.email.as_deref().is_some_and(|own| normalize_name(own) == typed)
         };
-        unique(self.aliases.candidates(&typed).iter().filter(|user| self.user(user).is_some_and(has_address)))
+        only_user(self.aliases.candidate_users(&typed).iter().filter(|user| self.user(user).is_some_and(has_address)))
     }
 
     /// Whether this is the verified email address of any user other than `user`.
@@ -137,7 +137,7 @@ impl View {
         let address = normalize_name(address);
         let has_address =
             |other: User<'_>| other.profile.verified_address().is_some_and(|own| normalize_name(own) == address);
-        let others = self.aliases.candidates(&address).iter().filter(|other| ***other != *user);
+        let others = self.aliases.candidate_users(&address).iter().filter(|other| ***other != *user);
         let mut others = others.filter(|other| has_name(&self.cells, other, |name| name == address));
         others.any(|other| self.user(other).is_some_and(has_address))
     }
@@ -147,17 +147,17 @@ impl View {
         let address = normalize_name(address);
         let has_address =
             |user: User<'_>| user.profile.email.as_deref().is_some_and(|own| normalize_name(own) == address);
-        self.aliases.candidates(&address).iter().any(|user| self.user(user).is_some_and(has_address))
+        self.aliases.candidate_users(&address).iter().any(|user| self.user(user).is_some_and(has_address))
     }
 
     /// A user whose login name or alias has the same normalized form as `name`.
-    pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
-        self.key_namesake(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))
+    pub fn user_with_same_name(&self, name: &str) -> Option<Arc<str>> {
+        self.user_with_same_key(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))
     }
 
-    /// Like [`View::namesake`], without aliases.
-    pub(crate) fn key_namesake(&self, name: &str) -> Option<Arc<str>> {
-        self.find_by_key(name).or_else(|| self.namesakes(&normalize_name(name)).next().cloned())
+    /// Like [`View::user_with_same_name`], without aliases.
+    pub(crate) fn user_with_same_key(&self, name: &str) -> Option<Arc<str>> {
+        self.find_by_key(name).or_else(|| self.users_by_normalized_name(&normalize_name(name)).next().cloned())
     }
 
     /// Returns true if a name is free in any form: no user has it as login name, alias or verified e-mail address, and it is not in the users
@@ -168,18 +168,21 @@ impl View {
         let matches =
             |user: &Arc<str>| has_name(&self.cells, user, |name| name == wanted) && self.user(user).is_some();
         let is_alias = !self.alias_owners(Namespace::Users, name).is_empty();
-        !in_file && !is_alias && self.user(&wanted).is_none() && !self.aliases.candidates(&wanted).iter().any(matches)
+        !in_file
+            && !is_alias
+            && self.user(&wanted).is_none()
+            && !self.aliases.candidate_users(&wanted).iter().any(matches)
     }
 
     /// Users whose login names are not normalized, and have this normalized form.
-    fn namesakes<'a>(&'a self, wanted: &'a str) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
-        let listed = self.aliases.candidates(wanted).iter();
+    fn users_by_normalized_name<'a>(&'a self, wanted: &'a str) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
+        let listed = self.aliases.candidate_users(wanted).iter();
         listed.filter(move |user| normalize_name(user) == wanted && self.user(user).is_some())
     }
 
     /// Updates the index of users' alternative names after a cell changed.
-    pub fn note_aliases(&mut self, changed: &CellId) {
-        self.aliases.note(&self.cells, changed);
+    pub fn update_user_name_index(&mut self, changed: &CellId) {
+        self.aliases.update_user(&self.cells, changed);
     }
 }
 
@@ -191,7 +194,7 @@ impl Profile {
 }
 
 /// The only item, or `None` if there are several.
-fn unique<'a>(mut users: impl Iterator<Item = &'a Arc<str>>) -> Option<Arc<str>> {
+fn only_user<'a>(mut users: impl Iterator<Item = &'a Arc<str>>) -> Option<Arc<str>> {
     users.next().filter(|_| users.next().is_none()).cloned()
 }
 
@@ -210,13 +213,13 @@ fn for_each_name(user: &str, cell: &Cell<Value>, mut visit: impl FnMut(&str)) {
             visit(&name);
         }
     }
-    addresses(cell, true).for_each(|address| visit(&address));
+    email_addresses(cell, true).for_each(|address| visit(&address));
 }
 
 /// Passes every name under which the index lists a user to `list`: those of [`for_each_name`], and unverified addresses.
 fn for_each_indexed_name(user: &str, cell: &Cell<Value>, mut list: impl FnMut(&str)) {
     for_each_name(user, cell, &mut list);
-    addresses(cell, false).for_each(|address| list(&address));
+    email_addresses(cell, false).for_each(|address| list(&address));
 }
 
 fn is_indexed_at(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: NameBucket) -> bool {
@@ -227,8 +230,8 @@ fn is_indexed_at(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: NameBu
 }
 
 /// The normalized email addresses in all concurrent profiles, either the verified ones or the others.
-fn addresses(cell: &Cell<Value>, are_verified: bool) -> impl Iterator<Item = String> {
-    let all = cell.siblings().filter_map(|sibling| address_in(sibling.value.raw()));
+fn email_addresses(cell: &Cell<Value>, are_verified: bool) -> impl Iterator<Item = String> {
+    let all = cell.siblings().filter_map(|sibling| extract_email(sibling.value.raw()));
     all.filter(move |(_, is_verified)| *is_verified == are_verified).map(|(address, _)| normalize_name(address))
 }
 
@@ -241,12 +244,12 @@ fn has_name(cells: &DottedStore<CellId, Value>, user: &Arc<str>, predicate: impl
 
 /// Extracts the email address, and whether it is verified, from an encoded profile. Decoding the whole profile would
 /// keep every user's profile in memory.
-fn address_in(profile: &[u8]) -> Option<(&str, bool)> {
+fn extract_email(profile: &[u8]) -> Option<(&str, bool)> {
     let mut reader = Decoder::new(profile);
     let (mut fields, mut address) = (reader.map().ok()??, None);
     while fields > 0 {
         match reader.u32().ok()? {
-            EMAIL => address = Some(reader.str().ok()?),
+            EMAIL_KEY => address = Some(reader.str().ok()?),
             EMAIL_VERIFIED => return address.zip(Some(reader.bool().unwrap_or(false))),
             _ => reader.skip().ok()?,
         }

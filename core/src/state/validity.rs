@@ -6,7 +6,7 @@
 use super::api_token::StoredToken;
 use super::cutoff::FIRST_FACTOR_AUTHOR;
 use super::{
-    Activity, Client, CutoffSubject, CutoffVector, EntryId, GrantId, KnownCutoffs, KnownWrites, Mark, Sub,
+    Activity, Client, CutoffSubject, CutoffVector, EntryId, GrantId, KnownCutoffs, KnownWrites, RevocationMark, Sub,
     TokenOwner, View, status,
 };
 use crate::config::MAX_STAY_TTL;
@@ -77,7 +77,7 @@ impl CredentialKind {
 
 /// Why a credential is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rejection {
+pub(crate) enum CredentialRejection {
     /// This node may lack revocations. The credential may be valid, so the response is 503 or its equivalent.
     Unavailable,
     Expired,
@@ -97,7 +97,7 @@ pub(crate) enum Rejection {
 }
 
 /// The result of a validation.
-pub(crate) type Validity = Result<(), Rejection>;
+pub(crate) type Validity = Result<(), CredentialRejection>;
 
 /// A credential whose authenticity is established.
 pub(crate) trait Revocable {
@@ -120,17 +120,17 @@ pub(crate) struct Requirements<'a> {
 impl View {
     /// Decides whether this node accepts a credential now.
     pub(crate) fn check(&self, credential: &impl Revocable, now: Wall) -> Validity {
-        require(self.may(Activity::Validate), Rejection::Unavailable)?;
-        self.validity(credential, now, true)
+        require(self.may(Activity::Validate), CredentialRejection::Unavailable)?;
+        self.evaluate_dependencies(credential, now, true)
     }
 
     /// A credential's validity according to this node's data, even if that is stale. This is for listings and
     /// revocations, and never sufficient to grant access.
     pub(crate) fn recorded_validity<C: Revocable>(&self, credential: &C, now: Wall) -> Validity {
-        self.validity(credential, now, false)
+        self.evaluate_dependencies(credential, now, false)
     }
 
-    fn validity<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
+    fn evaluate_dependencies<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
         let lacks_mark = C::KIND.outlives_cutoffs();
         credential.dependencies(&mut Requirements { view: self, now, lacks_mark, grants_access })
     }
@@ -143,115 +143,121 @@ impl View {
     }
 }
 
-fn require(is_met: bool, otherwise: Rejection) -> Validity {
+fn require(is_met: bool, otherwise: CredentialRejection) -> Validity {
     if is_met { Ok(()) } else { Err(otherwise) }
 }
 
 impl Requirements<'_> {
     /// An exposed sign-in requires the record of that exposure, which is part of the user's data.
-    pub fn exposure(&self, user: &str, is_exposed: bool) -> Validity {
-        require(!self.view.lacks_exposure(user, is_exposed), Rejection::UnknownUser)
+    pub fn exposure_recorded(&self, user: &str, is_exposed: bool) -> Validity {
+        require(!self.view.lacks_exposure(user, is_exposed), CredentialRejection::UnknownUser)
     }
 
-    /// Like [`Requirements::exposure`], but only for a user with a role.
+    /// Like [`Requirements::exposure_recorded`], but only for a user with a role.
     pub fn exposure_for_role(&self, user: &str, is_exposed: bool) -> Validity {
-        self.exposure(user, is_exposed && self.view.has_role(user))
+        self.exposure_recorded(user, is_exposed && self.view.has_role(user))
     }
 
     pub fn unexpired(&self, expires: Wall) -> Validity {
-        require(!self.view.has_expired(expires, self.now), Rejection::Expired)
+        require(!self.view.has_expired(expires, self.now), CredentialRejection::Expired)
     }
 
     /// The time of issue is plausible.
-    pub fn issued(&self, issued: Wall) -> Validity {
-        require(issued <= self.now.after(self.view.config.gossip.max_clock_drift), Rejection::NotYetValid)
+    pub fn plausible_issue_time(&self, issued: Wall) -> Validity {
+        require(issued <= self.now.after(self.view.config.gossip.max_clock_drift), CredentialRejection::NotYetValid)
     }
 
     /// The session or access token with this ID was not revoked individually.
     pub fn not_revoked(&self, id: EntryId) -> Validity {
-        require(!self.view.entries.contains(&id), Rejection::Revoked)
+        require(!self.view.entries.contains(&id), CredentialRejection::Revoked)
     }
 
     /// The grant was not revoked, and none of its single-use values was reused.
-    pub fn grant(&self, grant: GrantId) -> Validity {
-        require(!self.view.is_grant_revoked(grant), Rejection::Revoked)
+    pub fn unrevoked_grant(&self, grant: GrantId) -> Validity {
+        require(!self.view.is_grant_revoked(grant), CredentialRejection::Revoked)
     }
 
     /// The subjects have no cutoffs but those that were `known` at issuance.
-    pub fn cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
+    pub fn no_new_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
         // A credential that outlives cutoffs must require its marks first.
         debug_assert!(!self.lacks_mark);
-        require(!self.view.is_revoked_by_cutoff(subjects, known), Rejection::Revoked)
+        require(!self.view.is_revoked_by_cutoff(subjects, known), CredentialRejection::Revoked)
     }
 
-    /// Like [`Self::cutoffs`], for their text form. Unreadable text counts as no known cutoffs.
-    pub fn cutoffs_in(&self, subjects: &[CutoffSubject<'_>], known: &str) -> Validity {
-        self.cutoffs(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
+    /// Like [`Self::no_new_cutoffs`], for their text form. Unreadable text counts as no known cutoffs.
+    pub fn no_new_cutoffs_from_text(&self, subjects: &[CutoffSubject<'_>], known: &str) -> Validity {
+        self.no_new_cutoffs(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
     }
 
-    /// Like [`Self::cutoffs`], for one subject in the encoding of [`CutoffVector`].
-    pub fn cutoff(&self, subject: CutoffSubject<'_>, known: &[u8]) -> Validity {
-        self.cutoffs(&[subject], &KnownCutoffs(vec![CutoffVector::from_bytes(known).unwrap_or_default()]))
+    /// Like [`Self::no_new_cutoffs`], for one subject in the encoding of [`CutoffVector`].
+    pub fn no_new_cutoff(&self, subject: CutoffSubject<'_>, known: &[u8]) -> Validity {
+        self.no_new_cutoffs(&[subject], &KnownCutoffs(vec![CutoffVector::from_bytes(known).unwrap_or_default()]))
     }
 
-    /// Like [`Self::cutoffs_in`], but ignores cutoffs that may have expired before the credential was `created`.
+    /// Like [`Self::no_new_cutoffs_from_text`], but ignores cutoffs that may have expired before the credential was `created`.
     pub fn recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
-        require(!self.view.is_cut_off(subjects, known, created), Rejection::Revoked)
+        require(!self.view.is_cut_off(subjects, known, created), CredentialRejection::Revoked)
     }
 
     /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
     pub fn no_cutoff_since(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> Validity {
-        require(!self.view.has_cutoff_after(subjects, issued), Rejection::Revoked)
+        require(!self.view.has_cutoff_after(subjects, issued), CredentialRejection::Revoked)
     }
 
     /// The mark has no writes but those that were `known` at issuance.
-    pub fn mark(&mut self, mark: Mark<'_>, known: &KnownWrites) -> Validity {
+    pub fn unchanged_mark(&mut self, mark: RevocationMark<'_>, known: &KnownWrites) -> Validity {
         self.lacks_mark = false;
-        require(self.view.is_mark_known(mark, known), Rejection::Revoked)
+        require(self.view.is_mark_known(mark, known), CredentialRejection::Revoked)
     }
 
-    /// Like [`Self::mark`], for several. A mark without an entry in `known` must have no writes.
-    pub fn marks(&mut self, marks: &[Mark<'_>], known: &[KnownWrites]) -> Validity {
+    /// Like [`Self::unchanged_mark`], for several. A mark without an entry in `known` must have no writes.
+    pub fn unchanged_marks(&mut self, marks: &[RevocationMark<'_>], known: &[KnownWrites]) -> Validity {
         let none = KnownWrites::default();
-        marks.iter().enumerate().try_for_each(|(index, mark)| self.mark(*mark, known.get(index).unwrap_or(&none)))
+        marks
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, mark)| self.unchanged_mark(*mark, known.get(index).unwrap_or(&none)))
     }
 
     /// Compares timestamps, for a credential from an older build, which does not record these marks.
-    pub fn no_mark_since(&mut self, marks: &[Mark<'_>], issued: Wall) -> Validity {
+    pub fn no_mark_since(&mut self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
         self.lacks_mark = false;
-        require(!marks.iter().any(|mark| self.view.is_marked_after(*mark, issued)), Rejection::Revoked)
+        require(!marks.iter().any(|mark| self.view.is_marked_after(*mark, issued)), CredentialRejection::Revoked)
     }
 
     /// The user exists and is enabled.
-    pub fn user(&self, name: &str, sub: Sub) -> Validity {
-        let user = self.view.user(name).ok_or(Rejection::UnknownUser)?;
-        require(user.sub == sub, Rejection::ReplacedUser)?;
+    pub fn enabled_user(&self, name: &str, sub: Sub) -> Validity {
+        let user = self.view.user(name).ok_or(CredentialRejection::UnknownUser)?;
+        require(user.sub == sub, CredentialRejection::ReplacedUser)?;
         let is_due = self.grants_access && self.view.offboarding_schedule(name).is_some_and(|it| it.at <= self.now);
-        require(!user.is_disabled && !is_due, Rejection::DisabledUser)
+        require(!user.is_disabled && !is_due, CredentialRejection::DisabledUser)
     }
 
     /// The user has existed and been enabled without interruption since this record was made.
-    pub fn owner(&mut self, owner: &TokenOwner) -> Validity {
-        enforce(Mutant::ApiTokenOutlivesOwner, self.mark(Mark::UserStatus(&owner.user), &owner.status))?;
-        self.user(&owner.user, owner.sub)
+    pub fn always_enabled_owner(&mut self, owner: &TokenOwner) -> Validity {
+        enforce(
+            Mutant::ApiTokenOutlivesOwner,
+            self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status),
+        )?;
+        self.enabled_user(&owner.user, owner.sub)
     }
 
     /// The app was not deleted.
-    pub fn app(&self, id: &str) -> Validity {
-        require(!self.view.is_denied(status::CLIENTS, id), Rejection::DeletedApp)
+    pub fn app_not_deleted(&self, id: &str) -> Validity {
+        require(!self.view.is_denied(status::CLIENTS, id), CredentialRejection::DeletedApp)
     }
 
     /// The app with this ID was not created after the credential.
     pub fn app_older_than(&self, id: &str, issued: Wall) -> Validity {
         let is_newer = |app: &Client| app.creation.is_some() && issued < app.created;
-        require(!self.view.get::<Client>(id).is_some_and(is_newer), Rejection::DeletedApp)
+        require(!self.view.get::<Client>(id).is_some_and(is_newer), CredentialRejection::DeletedApp)
     }
 
     /// The API token that created the credential was not revoked. It may have expired.
     pub fn creating_token(&self, id: &str) -> Validity {
-        let token = StoredToken::find(self.view, id).ok_or(Rejection::UnknownApiToken)?;
+        let token = StoredToken::find(self.view, id).ok_or(CredentialRejection::UnknownApiToken)?;
         let validity = self.view.recorded_validity(&token, self.now);
-        require(matches!(validity, Ok(()) | Err(Rejection::Expired)), Rejection::Revoked)
+        require(matches!(validity, Ok(()) | Err(CredentialRejection::Expired)), CredentialRejection::Revoked)
     }
 
     /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
@@ -267,7 +273,7 @@ impl Requirements<'_> {
             }
             None => Hlc(number).wall() <= created,
         };
-        require(counted.all(is_known), Rejection::Revoked)
+        require(counted.all(is_known), CredentialRejection::Revoked)
     }
 
     /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`CutoffVector`].
@@ -275,11 +281,11 @@ impl Requirements<'_> {
         let known = CutoffVector::from_bytes(known).unwrap_or_default();
         let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
-        require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), Rejection::CreatorChanged)
+        require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), CredentialRejection::CreatorChanged)
     }
 
     /// The creator is an enabled administrator.
-    pub fn administrator(&self, user: &str, sub: Sub) -> Validity {
-        require(self.user(user, sub).is_ok() && self.view.is_admin(user), Rejection::CreatorChanged)
+    pub fn enabled_administrator(&self, user: &str, sub: Sub) -> Validity {
+        require(self.enabled_user(user, sub).is_ok() && self.view.is_admin(user), CredentialRejection::CreatorChanged)
     }
 }

@@ -170,12 +170,12 @@ impl View {
 
     /// The kinds of expiring entries that this build reads, a bit each.
     pub fn entry_kinds(&self) -> u64 {
-        EntryKind::known(&self.config)
+        EntryKind::known_kinds_mask(&self.config)
     }
 
     /// Whether something with this expiry counts as expired: by the clock, or because the purge mark has passed it for ever.
     pub fn has_expired(&self, expiry: Wall, now: Wall) -> bool {
-        expiry <= now || self.entries.is_expired_for_ever(expiry)
+        expiry <= now || self.entries.is_permanently_expired(expiry)
     }
 }
 

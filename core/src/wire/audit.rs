@@ -96,11 +96,11 @@ pub struct FieldChange {
 /// Replaces secrets, hashes, keys and images in a [`FieldChange`].
 pub const REDACTED: &str = "[redacted]";
 
-/// The length to which [`shorten`] cuts a text, as JSON.
+/// The length to which [`truncate_text`] cuts a text, as JSON.
 const MAX_TEXT_BYTES: usize = 1024;
 
 /// Truncates a text that could make an entry too large.
-pub fn shorten(mut text: String) -> String {
+pub fn truncate_text(mut text: String) -> String {
     let mut bytes = 0;
     let end = text.find(|char: char| {
         bytes += if char.is_control() { 6 } else { char.len_utf8() + usize::from(matches!(char, '"' | '\\')) };

@@ -12,7 +12,7 @@ use crate::crdt::NodeId;
 pub struct AuditKey(pub i64, pub [u8; 16]);
 
 #[derive(Deserialize)]
-struct Header<'a> {
+struct AuditEntryHeader<'a> {
     entry_id: &'a str,
     origin: Option<&'a str>,
     node: Option<IgnoredAny>,
@@ -24,8 +24,8 @@ impl AuditKey {
     pub const MAX: AuditKey = AuditKey(i64::MAX, [u8::MAX; 16]);
 
     /// The key of an encoded entry, or `None` if the entry is not replicated.
-    pub fn of(at_ms: i64, line: &[u8]) -> Option<AuditKey> {
-        let id = serde_json::from_slice::<Header<'_>>(line).ok()?.entry_id;
+    pub fn from_encoded(at_ms: i64, line: &[u8]) -> Option<AuditKey> {
+        let id = serde_json::from_slice::<AuditEntryHeader<'_>>(line).ok()?.entry_id;
         Some(AuditKey(at_ms, u128::from_str_radix(id, 16).ok()?.to_be_bytes()))
     }
 
@@ -37,8 +37,8 @@ impl AuditKey {
 
 /// Converts an entry from a peer to the form in which `own` stores it. Returns `None` if it is invalid.
 pub fn stored_form(at_ms: i64, line: &[u8], own: NodeId) -> Option<(AuditKey, Vec<u8>)> {
-    let header = serde_json::from_slice::<Header<'_>>(line).ok()?;
-    let (key, origin) = (AuditKey::of(at_ms, line)?, header.origin?);
+    let header = serde_json::from_slice::<AuditEntryHeader<'_>>(line).ok()?;
+    let (key, origin) = (AuditKey::from_encoded(at_ms, line)?, header.origin?);
     // Older releases recognize a peer's change by these fields.
     let (node, is_copy) = (format!(r#","node":"{origin}"}}"#), header.node.is_some());
     // The entry for a restore already has `written_ms`: the time of the backup.

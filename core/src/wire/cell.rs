@@ -2,13 +2,15 @@
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, EncodeResult, WireFault, array, fixed, list, text, tuple};
+use crate::codec::{
+    Enc, EncodeResult, WireFault, expect_array_len, list, read_array_len, read_byte_array, read_text,
+};
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, Dot, Hlc, Incarnation, MAX_SEQ, NodeId, Op, ReplicaId};
 use crate::state::{CellId, Collection, Value};
 
-/// The most ops in one cell, and the most replica ids in one table. Even a node that never closed its old incarnations
-/// would stay far below.
+/// The maximum number of operations in one cell, and of replica IDs in one table. Even a node that never closed its
+/// old incarnations would stay far below it.
 const MAX_OPS: usize = 65_536;
 
 /// The table of replica ids, as it grows while cells are written.
@@ -64,8 +66,8 @@ pub(super) fn write_replica(e: &mut Enc<'_>, replica: ReplicaId) -> EncodeResult
 }
 
 pub(super) fn read_replica(d: &mut Decoder<'_>) -> Result<ReplicaId, WireFault> {
-    tuple(d, 2)?;
-    Ok(ReplicaId { node: NodeId(fixed(d)?), incarnation: Incarnation(d.u64()?) })
+    expect_array_len(d, 2)?;
+    Ok(ReplicaId { node: NodeId(read_byte_array(d)?), incarnation: Incarnation(d.u64()?) })
 }
 
 /// Reads an index into the table, and returns the replica id there.
@@ -87,7 +89,7 @@ pub(super) fn write_key(e: &mut Enc<'_>, key: &CellId) -> EncodeResult {
 }
 
 pub(super) fn read_key(d: &mut Decoder<'_>) -> Result<CellId, WireFault> {
-    Ok(CellId::new(Collection(d.u8()?), text(d, MAX_ID_BYTES)?))
+    Ok(CellId::new(Collection(d.u8()?), read_text(d, MAX_ID_BYTES)?))
 }
 
 /// Writes a cell as an array of operations, each `[replica index, seq, hlc]`, followed by its value if it has one.
@@ -105,7 +107,7 @@ pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, replicas: &mut Rep
 
 pub(super) fn read_cell(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Cell<Value>, WireFault> {
     let ops = list(d, MAX_OPS, |d| {
-        let len = array(d, 4)?;
+        let len = read_array_len(d, 4)?;
         if len < 3 {
             return Err(WireFault("an operation must have three or four elements"));
         }

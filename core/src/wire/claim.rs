@@ -1,10 +1,11 @@
-//! The encoding of claims: a node asks the issuer of an authorization code to assign the code to one redemption.
+//! Encodes code claims, with which a node requests that the issuer of an authorization code assign it to one
+//! redemption.
 //!
-//! A claim is the array `[version, grant, redemption]`. Its answer repeats the claim and appends a status.
+//! A claim is the array `[version, grant, redemption]`. The response repeats the claim and appends a status.
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_with, fixed, tuple};
+use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_with, expect_array_len, read_byte_array};
 use crate::fault::Reject;
 use crate::state::{ClaimStatus, CodeClaim, GrantId};
 
@@ -25,7 +26,7 @@ pub fn decode(bytes: &[u8]) -> Result<CodeClaim, Reject> {
 }
 
 /// Encodes the answer to a claim.
-pub fn encode_answer(claim: &CodeClaim, status: ClaimStatus) -> Vec<u8> {
+pub fn encode_response(claim: &CodeClaim, status: ClaimStatus) -> Vec<u8> {
     let number = match status {
         ClaimStatus::Unknown => 0,
         ClaimStatus::Granted => 1,
@@ -37,11 +38,11 @@ pub fn encode_answer(claim: &CodeClaim, status: ClaimStatus) -> Vec<u8> {
     })
 }
 
-/// Decodes [`encode_answer`].
+/// Decodes [`encode_response`].
 ///
 /// # Errors
 /// [`Reject::Malformed`] for any other bytes.
-pub fn decode_answer(bytes: &[u8]) -> Result<(CodeClaim, ClaimStatus), Reject> {
+pub fn decode_response(bytes: &[u8]) -> Result<(CodeClaim, ClaimStatus), Reject> {
     let read = |d: &mut Decoder<'_>| {
         let claim = read_claim(d, 4)?;
         match d.u8()? {
@@ -59,12 +60,16 @@ fn write_claim(e: &mut Enc<'_>, fields: u64, claim: &CodeClaim) -> EncodeResult 
 }
 
 fn read_claim(d: &mut Decoder<'_>, fields: usize) -> Result<CodeClaim, WireFault> {
-    tuple(d, fields)?;
+    expect_array_len(d, fields)?;
     if d.u8()? != VERSION {
         return Err(WireFault("unsupported claim version"));
     }
-    Ok(CodeClaim { grant: GrantId(fixed(d)?), redemption: fixed(d)? })
+    Ok(CodeClaim { grant: GrantId(read_byte_array(d)?), redemption: read_byte_array(d)? })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{decode_response as decode_answer, encode_response as encode_answer};
 
 #[cfg(test)]
 mod tests {
@@ -78,20 +83,20 @@ mod tests {
         assert_eq!(encode(&CLAIM), [&[0x83][..], &fields].concat());
         assert_eq!(decode(&encode(&CLAIM)), Ok(CLAIM));
         for (number, status) in [(0, ClaimStatus::Unknown), (1, ClaimStatus::Granted), (2, ClaimStatus::Spent)] {
-            let answer = encode_answer(&CLAIM, status);
+            let answer = encode_response(&CLAIM, status);
             assert_eq!(answer, [&[0x84][..], &fields, &[number]].concat());
-            assert_eq!(decode_answer(&answer), Ok((CLAIM, status)));
+            assert_eq!(decode_response(&answer), Ok((CLAIM, status)));
         }
     }
 
     #[test]
     fn truncated_extended_and_unknown_encodings_are_rejected() {
-        let answer = encode_answer(&CLAIM, ClaimStatus::Granted);
+        let answer = encode_response(&CLAIM, ClaimStatus::Granted);
         let with = |at: usize, byte: u8| [&answer[..at], &[byte], &answer[at + 1..]].concat();
         let prefixes = (0..answer.len()).map(|length| answer[..length].to_vec());
         let others = [with(1, 2), with(answer.len() - 1, 3), [&answer[..], &[0]].concat(), encode(&CLAIM)];
         for bytes in prefixes.chain(others) {
-            assert_eq!(decode_answer(&bytes), Err(Reject::Malformed), "{bytes:?}");
+            assert_eq!(decode_response(&bytes), Err(Reject::Malformed), "{bytes:?}");
         }
         assert_eq!(decode(&answer), Err(Reject::Malformed));
     }

@@ -7,8 +7,8 @@ use crate::codec::WireFault;
 use crate::crdt::NodeId;
 
 const HEADER: &str = "symbolon-imports-v1";
-const JOINING: &str = "state joining";
-const SERVING: &str = "state serving";
+const JOINING_LINE: &str = "state joining";
+const SERVING_LINE: &str = "state serving";
 
 /// The largest record that is read, in bytes: enough for 250,000 names of the maximum length.
 pub const MAX_BYTES: usize = 64 << 20;
@@ -29,7 +29,7 @@ pub struct ImportRecord {
 impl ImportRecord {
     /// The content of the file.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let state = if self.is_joining { JOINING } else { SERVING };
+        let state = if self.is_joining { JOINING_LINE } else { SERVING_LINE };
         let users: String = self.users.iter().map(|name| format!("user {name}\n")).collect();
         format!("{HEADER}\nnode {}\n{state}\n{users}", self.node).into_bytes()
     }
@@ -47,8 +47,8 @@ impl ImportRecord {
         }
         let node = lines.next().and_then(|line| line.strip_prefix("node ")?.parse().ok()).ok_or(malformed)?;
         let is_joining = match lines.next() {
-            Some(JOINING) => true,
-            Some(SERVING) => false,
+            Some(JOINING_LINE) => true,
+            Some(SERVING_LINE) => false,
             _ => return Err(malformed),
         };
         let users: Option<_> = lines.map(|line| line.strip_prefix("user ").map(str::to_owned)).collect();

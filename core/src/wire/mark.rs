@@ -4,7 +4,7 @@
 use minicbor::Decoder;
 
 use super::cell::{ReplicaTable, read_replica_index, read_seq};
-use crate::codec::{Enc, EncodeResult, WireFault, fixed, tuple};
+use crate::codec::{Enc, EncodeResult, WireFault, expect_array_len, read_byte_array};
 use crate::crdt::ReplicaId;
 use crate::crypto::{Signature, SigningKey, VerifyingKey};
 
@@ -54,6 +54,6 @@ pub(super) fn write_mark(e: &mut Enc<'_>, mark: &Mark, replicas: &mut ReplicaTab
 }
 
 pub(super) fn read_mark(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Mark, WireFault> {
-    tuple(d, 3)?;
-    Ok(Mark { replica: read_replica_index(d, table)?, seq: read_seq(d)?, signature: fixed(d)? })
+    expect_array_len(d, 3)?;
+    Ok(Mark { replica: read_replica_index(d, table)?, seq: read_seq(d)?, signature: read_byte_array(d)? })
 }

@@ -8,7 +8,8 @@ use minicbor::data::Type;
 use super::cell::{ReplicaTable, read_cell, read_key, read_replica_index, read_seq, write_cell, write_key};
 use super::mark::{Mark, read_mark, write_mark};
 use crate::codec::{
-    Enc, EncodeResult, WireFault, array, decode_with, encode_into, encode_with, fields, fixed, list, tuple,
+    Enc, EncodeResult, WireFault, decode_with, encode_into, encode_with, expect_array_len, list, read_array_len,
+    read_byte_array, read_fields,
 };
 use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
@@ -22,7 +23,7 @@ use crate::time::Wall;
 
 /// The version that this build writes, and the only one that it reads.
 pub const VERSION: u8 = 2;
-/// The most entries in a version vector, for current and former incarnations.
+/// The maximum number of entries in a version vector, for current and previous incarnations.
 const MAX_VECTOR: usize = 65_536;
 /// The most (node, version) pairs in a list of records, including those of former incarnations.
 const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
@@ -188,35 +189,35 @@ pub fn decode(bytes: &[u8]) -> Result<Body, Reject> {
 
 /// Encodes a request for wrapping keys: their ids, at most [`MAX_WRAPPING_KEYS`]. The requester must check that each key of the
 /// answer has a requested id.
-pub fn encode_wrapping_question(ids: &[WrappingKeyId]) -> Vec<u8> {
+pub fn encode_wrapping_key_request(ids: &[WrappingKeyId]) -> Vec<u8> {
     encode_with(|e| {
         e.array(2)?.u8(VERSION)?.array(ids.len() as u64)?;
         ids.iter().try_for_each(|id| e.bytes(&id.0)?.ok())
     })
 }
 
-/// Reads [`encode_wrapping_question`].
+/// Reads [`encode_wrapping_key_request`].
 ///
 /// # Errors
 /// As [`decode`].
-pub fn decode_wrapping_question(bytes: &[u8]) -> Result<Vec<WrappingKeyId>, Reject> {
-    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(fixed(d)?))))
+pub fn decode_wrapping_key_request(bytes: &[u8]) -> Result<Vec<WrappingKeyId>, Reject> {
+    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?))))
 }
 
-/// Encodes the answer to [`encode_wrapping_question`]: the requested keys that this node has.
-pub fn encode_wrapping_answer(secrets: &[&Secret32]) -> Vec<u8> {
+/// Encodes the answer to [`encode_wrapping_key_request`]: the requested keys that this node has.
+pub fn encode_wrapping_key_response(secrets: &[&Secret32]) -> Vec<u8> {
     encode_with(|e| {
         e.array(2)?.u8(VERSION)?.array(secrets.len() as u64)?;
         secrets.iter().try_for_each(|secret| e.bytes(&secret[..])?.ok())
     })
 }
 
-/// Reads [`encode_wrapping_answer`].
+/// Reads [`encode_wrapping_key_response`].
 ///
 /// # Errors
 /// As [`decode`].
-pub fn decode_wrapping_answer(bytes: &[u8]) -> Result<Vec<Secret32>, Reject> {
-    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(fixed(d)?))))
+pub fn decode_wrapping_key_response(bytes: &[u8]) -> Result<Vec<Secret32>, Reject> {
+    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(read_byte_array(d)?))))
 }
 
 fn decode_versioned<T>(
@@ -225,7 +226,7 @@ fn decode_versioned<T>(
 ) -> Result<T, Reject> {
     check_version(bytes)?;
     let read = |d: &mut Decoder<'_>| {
-        tuple(d, 2)?;
+        expect_array_len(d, 2)?;
         d.u8()?;
         read(d)
     };
@@ -425,7 +426,7 @@ fn write_arrival(e: &mut Enc<'_>, WireEntry { kind, id, expiry, value }: &WireEn
 }
 
 fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
-    let len = array(d, 5)?;
+    let len = read_array_len(d, 5)?;
     d.u8()?;
     match (d.u8()?, len) {
         (0, 4) => {
@@ -439,7 +440,7 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
                 2 => Reject::Stale,
                 _ => return Err(WireFault("unknown rejection reason")),
             };
-            let answers = fixed(d)?;
+            let answers = read_byte_array(d)?;
             let record = if d.datatype()? == Type::Null { d.null().map(|()| None)? } else { Some(read_record(d)?) };
             let is_clock_unproven = record.as_ref().is_some_and(|(raw, _)| raw.is_empty());
             let record = record.filter(|_| !is_clock_unproven);
@@ -452,31 +453,31 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
 fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, WireFault> {
     let mut message = Message::default();
     let mut seen = 0_u32;
-    fields(d, |key, d| {
+    read_fields(d, |key, d| {
         seen |= 1_u32.checked_shl(key).unwrap_or(0);
         match key {
             0 => message.number = d.u64()?,
             1 => message.base = d.u64()?,
             2 => message.heard = d.u64()?,
-            3 => message.digest = Digest(fixed(d)?),
-            4 => message.record_digest = Digest(fixed(d)?),
+            3 => message.digest = Digest(read_byte_array(d)?),
+            4 => message.record_digest = Digest(read_byte_array(d)?),
             5 => message.your_record = d.u64()?,
-            6 => message.expiring = Digest(fixed(d)?),
+            6 => message.expiring = Digest(read_byte_array(d)?),
             7 => message.purge_mark = Wall(d.u64()?),
             8 => message.your_incarnation = Incarnation(d.u64()?),
             9 => message.resync = d.bool()?,
             10 => message.changes = read_vector(d, table)?,
-            11 => message.buckets = list(d, BUCKETS, |d| Ok(Digest(fixed(d)?)))?,
+            11 => message.buckets = list(d, BUCKETS, |d| Ok(Digest(read_byte_array(d)?)))?,
             12 => message.part = Some(read_part(d, table)?),
             13 => {
-                tuple(d, 2)?;
+                expect_array_len(d, 2)?;
                 message.want = Some((d.u64()?, d.u32()?));
             }
             14 => message.records = list(d, MAX_RECORDS_PER_FRAME, read_record)?,
             15 => message.record_versions = list(d, MAX_VERSIONS, read_version)?,
             16 => message.arrivals = list(d, MAX_ARRIVALS_PER_FRAME, read_arrival)?,
             17 => message.epochs = Some(list(d, MAX_EPOCHS, read_epoch)?),
-            18 => message.answers = Some(fixed(d)?),
+            18 => message.answers = Some(read_byte_array(d)?),
             19 => message.kinds = d.u64()?,
             20 => message.has_more_arrivals = d.bool()?,
             21 => message.is_absent = d.bool()?,
@@ -492,17 +493,17 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
 }
 
 fn read_audit_entry(d: &mut Decoder<'_>) -> Result<(u64, TimedAuditEntry), WireFault> {
-    tuple(d, 3)?;
+    expect_array_len(d, 3)?;
     Ok((d.u64()?, (Wall(d.u64()?), d.bytes()?.into())))
 }
 
 fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, WireFault> {
-    tuple(d, 6)?;
+    expect_array_len(d, 6)?;
     let (index, last, full) = (d.u32()?, d.bool()?, d.bool()?);
     let floor = read_vector(d, table)?;
     let marks = list(d, MAX_VECTOR, |d| read_mark(d, table))?;
     let cells = list(d, MAX_PART_CELLS, |d| {
-        if array(d, 3)? != 3 {
+        if read_array_len(d, 3)? != 3 {
             return Err(WireFault("a cell must have three elements"));
         }
         let key = read_key(d)?;
@@ -514,27 +515,27 @@ fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, Wire
 
 fn read_vector(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Vec<(ReplicaId, u64)>, WireFault> {
     list(d, MAX_VECTOR, |d| {
-        tuple(d, 2)?;
+        expect_array_len(d, 2)?;
         Ok((read_replica_index(d, table)?, read_seq(d)?))
     })
 }
 
 fn read_record(d: &mut Decoder<'_>) -> Result<RawRecord, WireFault> {
-    tuple(d, 2)?;
-    Ok((d.bytes()?.into(), fixed(d)?))
+    expect_array_len(d, 2)?;
+    Ok((d.bytes()?.into(), read_byte_array(d)?))
 }
 
 fn read_version(d: &mut Decoder<'_>) -> Result<(NodeId, u64), WireFault> {
-    tuple(d, 2)?;
-    Ok((NodeId(fixed(d)?), d.u64()?))
+    expect_array_len(d, 2)?;
+    Ok((NodeId(read_byte_array(d)?), d.u64()?))
 }
 
 fn read_arrival(d: &mut Decoder<'_>) -> Result<WireEntry, WireFault> {
-    let len = array(d, 4)?;
+    let len = read_array_len(d, 4)?;
     if len < 3 {
         return Err(WireFault("an expiring entry must have three or four elements"));
     }
-    let (kind, id, expiry) = (EntryKind(d.u8()?), fixed(d)?, Wall(d.u64()?));
+    let (kind, id, expiry) = (EntryKind(d.u8()?), read_byte_array(d)?, Wall(d.u64()?));
     let value = if len == 4 { d.bytes()? } else { &[] };
     if value.len() > MAX_ENTRY_BYTES {
         return Err(WireFault("the value of an expiring entry is too long"));
@@ -543,10 +544,14 @@ fn read_arrival(d: &mut Decoder<'_>) -> Result<WireEntry, WireFault> {
 }
 
 fn read_epoch(d: &mut Decoder<'_>) -> Result<(Span, Digest), WireFault> {
-    tuple(d, 3)?;
-    Ok(((d.u8()?, Epoch(d.u64()?)), Digest(fixed(d)?)))
+    expect_array_len(d, 3)?;
+    Ok(((d.u8()?, Epoch(d.u64()?)), Digest(read_byte_array(d)?)))
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DeltaPart as Part, WireEntry as Arrival};
+pub use self::{
+    DeltaPart as Part, WireEntry as Arrival, decode_wrapping_key_request as decode_wrapping_question,
+    decode_wrapping_key_response as decode_wrapping_answer, encode_wrapping_key_request as encode_wrapping_question,
+    encode_wrapping_key_response as encode_wrapping_answer,
+};

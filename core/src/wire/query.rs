@@ -1,10 +1,10 @@
-//! The encoding of queries between members and of their answers. Question and answer are opaque bytes here; only the
-//! two members interpret them.
+//! Encodes the requests and responses of queries between members. Their payloads are opaque bytes here; only the two
+//! members interpret them.
 
 use minicbor::Decoder;
 
 use super::message::Nonce;
-use crate::codec::{WireFault, array, decode_with, encode_with, fixed, text};
+use crate::codec::{WireFault, decode_with, encode_with, read_array_len, read_byte_array, read_text};
 use crate::fault::Reject;
 
 /// The version that this build writes, and the only one that it reads.
@@ -12,42 +12,42 @@ const VERSION: u8 = 1;
 /// The longest name of a kind of query, in bytes.
 const MAX_KIND_BYTES: usize = 64;
 
-/// The bytes of a question of this kind.
-pub fn encode_question(kind: &str, question: &[u8]) -> Vec<u8> {
-    encode_with(|e| e.array(3)?.u8(VERSION)?.str(kind)?.bytes(question)?.ok())
+/// Encodes a request of this kind.
+pub fn encode_request(kind: &str, request: &[u8]) -> Vec<u8> {
+    encode_with(|e| e.array(3)?.u8(VERSION)?.str(kind)?.bytes(request)?.ok())
 }
 
-/// Reads [`encode_question`].
+/// Reads [`encode_request`].
 ///
 /// # Errors
 /// [`Reject::Version`] for a version that this build does not read, else [`Reject::Malformed`].
-pub fn decode_question(bytes: &[u8]) -> Result<(String, Vec<u8>), Reject> {
-    decode_versioned(bytes, |d| Ok((text(d, MAX_KIND_BYTES)?.to_owned(), d.bytes()?.to_vec())))
+pub fn decode_request(bytes: &[u8]) -> Result<(String, Vec<u8>), Reject> {
+    decode_versioned(bytes, |d| Ok((read_text(d, MAX_KIND_BYTES)?.to_owned(), d.bytes()?.to_vec())))
 }
 
 /// Encodes an answer: the result, or the reason for a refusal. It names the nonce of the frame that asked.
-pub fn encode_answer(answers: &Nonce, answer: Result<&[u8], &str>) -> Vec<u8> {
+pub fn encode_response(answers: &Nonce, response: Result<&[u8], &str>) -> Vec<u8> {
     encode_with(|e| {
         e.array(3)?.u8(VERSION)?.bytes(answers)?;
-        match answer {
+        match response {
             Ok(bytes) => e.bytes(bytes)?.ok(),
             Err(reason) => e.str(reason)?.ok(),
         }
     })
 }
 
-/// Reads [`encode_answer`].
+/// Reads [`encode_response`].
 ///
 /// # Errors
-/// As [`decode_question`].
-pub fn decode_answer(bytes: &[u8]) -> Result<(Nonce, Result<Vec<u8>, String>), Reject> {
+/// As [`decode_request`].
+pub fn decode_response(bytes: &[u8]) -> Result<(Nonce, Result<Vec<u8>, String>), Reject> {
     decode_versioned(bytes, |d| {
-        let answers = fixed(d)?;
-        let answer = match d.datatype()? {
+        let answers = read_byte_array(d)?;
+        let response = match d.datatype()? {
             minicbor::data::Type::String => Err(d.str()?.to_owned()),
             _ => Ok(d.bytes()?.to_vec()),
         };
-        Ok((answers, answer))
+        Ok((answers, response))
     })
 }
 
@@ -62,7 +62,7 @@ fn decode_versioned<T>(
         _ => return Err(Reject::Malformed),
     }
     let read_all = |d: &mut Decoder<'_>| {
-        if array(d, 3)? != 3 {
+        if read_array_len(d, 3)? != 3 {
             return Err(WireFault("a query or its response must have three elements"));
         }
         d.u8()?;
@@ -70,3 +70,10 @@ fn decode_versioned<T>(
     };
     decode_with(bytes, read_all).map_err(|_| Reject::Malformed)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    decode_request as decode_question, decode_response as decode_answer, encode_request as encode_question,
+    encode_response as encode_answer,
+};

@@ -1,11 +1,15 @@
-//! Node records: a map with integer keys, signed as a whole by the node that it describes.
+//! Encodes and decodes node records. A record is a map with integer keys, signed as a whole by the node that it
+//! describes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_into, fields, fixed, list, text, tuple};
+use crate::codec::{
+    Enc, EncodeResult, WireFault, decode_with, encode_into, expect_array_len, list, read_byte_array, read_fields,
+    read_text,
+};
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
@@ -53,10 +57,10 @@ pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireF
 }
 
 /// The node that a record describes, read from its first field alone. `None` if the record begins with another field.
-pub fn subject(raw: &[u8]) -> Option<NodeId> {
+pub fn peek_node_id(raw: &[u8]) -> Option<NodeId> {
     let mut head = Decoder::new(raw);
     head.map().ok()?;
-    (head.u8().ok()? == 0).then(|| fixed(&mut head).ok().map(NodeId))?
+    (head.u8().ok()? == 0).then(|| read_byte_array(&mut head).ok().map(NodeId))?
 }
 
 fn signed_bytes(cluster: &[u8; 16], raw: &[u8]) -> Vec<u8> {
@@ -146,9 +150,9 @@ fn write_role_groups(e: &mut Enc<'_>, groups: &RoleGroups) -> EncodeResult {
 }
 
 fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
-    tuple(d, 3)?;
-    let admin_group = text(d, MAX_ID_BYTES)?.to_owned();
-    let helper_group = text(d, MAX_ID_BYTES)?.to_owned();
+    expect_array_len(d, 3)?;
+    let admin_group = read_text(d, MAX_ID_BYTES)?.to_owned();
+    let helper_group = read_text(d, MAX_ID_BYTES)?.to_owned();
     Ok(RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option: d.bool()? })
 }
 
@@ -160,8 +164,8 @@ fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> En
 }
 
 fn read_local_section(d: &mut Decoder<'_>) -> Result<(String, u32), WireFault> {
-    tuple(d, 2)?;
-    Ok((text(d, MAX_ID_BYTES)?.to_owned(), d.u32()?))
+    expect_array_len(d, 2)?;
+    Ok((read_text(d, MAX_ID_BYTES)?.to_owned(), d.u32()?))
 }
 
 /// The number that stands for a mark in records. It never changes.
@@ -216,26 +220,26 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
     let (mut local_sections, mut role_groups) = (Vec::new(), None);
-    fields(d, |key, d| {
+    read_fields(d, |key, d| {
         match key {
-            0 => node = Some(NodeId(fixed(d)?)),
+            0 => node = Some(NodeId(read_byte_array(d)?)),
             1 => version = Some(d.u64()?),
-            2 => name = text(d, MAX_ID_BYTES)?.into(),
+            2 => name = read_text(d, MAX_ID_BYTES)?.into(),
             3 => incarnation = Some(Incarnation(d.u64()?)),
-            4 => address = text(d, MAX_ADDRESS_BYTES)?.into(),
-            5 => gossip_key = Some(fixed(d)?),
-            6 => kem_key = Some(Box::new(fixed(d)?)),
+            4 => address = read_text(d, MAX_ADDRESS_BYTES)?.into(),
+            5 => gossip_key = Some(read_byte_array(d)?),
+            6 => kem_key = Some(Box::new(read_byte_array(d)?)),
             7 => token_keys = list(d, MAX_TOKEN_KEYS, read_es256_key)?,
-            8 => wrapping = list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(fixed(d)?)))?,
+            8 => wrapping = list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?)))?,
             9 => signed = Wall(d.u64()?),
             10 => further = list(d, MAX_READ_KEYS, read_tagged_key)?,
-            11 => link = text(d, MAX_ADDRESS_BYTES)?.into(),
+            11 => link = read_text(d, MAX_ADDRESS_BYTES)?.into(),
             12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             14 => unconfirmed = Some(read_mark(d)?),
             60 => local_sections = list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             73 => role_groups = Some(read_role_groups(d)?),
-            78 => ldap_url = text(d, MAX_ID_BYTES)?.into(),
+            78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
             _ => return Ok(false),
         }
         Ok(true)
@@ -268,18 +272,18 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
 /// Reads an ES256 key. Returns `None` if this build does not know its stage: it then ignores the key, and passes the record on
 /// unchanged.
 fn read_es256_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFault> {
-    tuple(d, 5)?;
-    let kid = text(d, 64)?.into();
-    let public = JwsPublicKey::Es256(fixed(d)?);
+    expect_array_len(d, 5)?;
+    let kid = read_text(d, 64)?.into();
+    let public = JwsPublicKey::Es256(read_byte_array(d)?);
     read_key(d, kid, Some(public))
 }
 
 /// Reads a key of another algorithm. Returns `None` if this build does not know its algorithm or its stage.
 fn read_tagged_key(d: &mut Decoder<'_>) -> Result<Option<PublishedKey>, WireFault> {
-    tuple(d, 6)?;
+    expect_array_len(d, 6)?;
     let algorithm = d.u8()?;
     let algorithm = JwsAlgorithm::ALL.into_iter().find(|known| algorithm_code(*known) == algorithm);
-    let (kid, public) = (text(d, 64)?.into(), d.bytes()?);
+    let (kid, public) = (read_text(d, 64)?.into(), d.bytes()?);
     let public = algorithm
         .filter(|known| *known != JwsAlgorithm::Es256)
         .and_then(|known| JwsPublicKey::from_bytes(known, public));
@@ -301,3 +305,7 @@ fn read_key(
     };
     Ok(public.map(|public| PublishedKey { kid, public, published, stage }))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::peek_node_id as subject;

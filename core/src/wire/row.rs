@@ -5,7 +5,9 @@ use minicbor::Decoder;
 
 use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
 use super::record;
-use crate::codec::{WireFault, decode_with, encode_into, encode_with, fields, fixed, list, text, tuple};
+use crate::codec::{
+    WireFault, decode_with, encode_into, encode_with, expect_array_len, list, read_byte_array, read_fields, read_text,
+};
 use crate::config::MAX_ADDRESS_BYTES;
 use crate::crdt::{Cell, Digest, Hlc, Incarnation, NodeId, ReplicaId};
 use crate::crypto::Signature;
@@ -21,7 +23,7 @@ const STATEMENT_PREFIX: u8 = b's';
 
 /// The single row of the meta table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Meta {
+pub struct MetaRow {
     /// The incarnation of the last boot.
     pub incarnation: Incarnation,
     /// The greatest hybrid timestamp that was issued or observed.
@@ -63,7 +65,7 @@ pub fn read_cell_key(bytes: &[u8]) -> Result<CellId, WireFault> {
 }
 
 /// The value of a row of cells.
-pub fn cell(cell: &Cell<Value>) -> Vec<u8> {
+pub fn encode_cell(cell: &Cell<Value>) -> Vec<u8> {
     let mut replicas = ReplicaTable::default();
     replicas.add_authors(cell);
     encode_into(Vec::with_capacity(max_row_size(cell)), |e| {
@@ -91,12 +93,12 @@ pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
 }
 
 /// The value of a row of cells whose content is secret: [`cell`], encrypted.
-pub fn sealed_cell(sealed: &[u8]) -> Vec<u8> {
+pub fn encode_encrypted_cell(sealed: &[u8]) -> Vec<u8> {
     encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(sealed)?.ok())
 }
 
-/// Reads [`sealed_cell`]; `None` if the row is not encrypted.
-pub fn read_sealed_cell(bytes: &[u8]) -> Option<&[u8]> {
+/// Reads [`encode_encrypted_cell`]; `None` if the row is not encrypted.
+pub fn read_encrypted_cell(bytes: &[u8]) -> Option<&[u8]> {
     decode_versioned(bytes, 2, |d| Ok(d.bytes()?)).ok()
 }
 
@@ -115,21 +117,21 @@ pub fn read_mark_key(bytes: &[u8]) -> Result<ReplicaId, WireFault> {
 
 /// The value of a mark: the entry of the version vector, and the signed mark that covers it. This node's own entries have no
 /// signed mark here, because theirs are signed when they are sent.
-pub fn mark(seq: u64, signed: Option<(u64, Signature)>) -> Vec<u8> {
+pub fn encode_mark(seq: u64, signed: Option<(u64, Signature)>) -> Vec<u8> {
     encode_with(|e| {
         let (signed_seq, signature) = signed.unwrap_or((0, [0; 64]));
         e.array(4)?.u32(VERSION)?.u64(seq)?.u64(signed_seq)?.bytes(&signature)?.ok()
     })
 }
 
-/// Reads [`mark`].
+/// Reads [`encode_mark`].
 ///
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_mark(bytes: &[u8]) -> Result<(u64, Option<(u64, Signature)>), WireFault> {
     decode_versioned(bytes, 4, |d| {
         let seq = read_seq(d)?;
-        let (signed_seq, signature) = (d.u64()?, fixed(d)?);
+        let (signed_seq, signature) = (d.u64()?, read_byte_array(d)?);
         Ok((seq, (signed_seq > 0).then_some((signed_seq, signature))))
     })
 }
@@ -140,12 +142,12 @@ pub fn record_key(node: NodeId) -> Vec<u8> {
 }
 
 /// The key of the last record of a former incarnation.
-pub fn former_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
+pub fn previous_record_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
     [&node.0[..], &incarnation.0.to_be_bytes()].concat()
 }
 
 /// The value of a row of records.
-pub fn record(record: &NodeRecord) -> Vec<u8> {
+pub fn encode_record(record: &NodeRecord) -> Vec<u8> {
     let capacity = record.raw.len() + record.signature.len() + 16;
     encode_into(Vec::with_capacity(capacity), |e| {
         e.array(3)?.u32(VERSION)?.bytes(&record.raw)?.bytes(&record.signature)?.ok()
@@ -159,17 +161,17 @@ pub fn record(record: &NodeRecord) -> Vec<u8> {
 pub fn read_record(bytes: &[u8]) -> Result<NodeRecord, WireFault> {
     decode_versioned(bytes, 3, |d| {
         let raw = d.bytes()?.into();
-        record::decode(&raw, fixed(d)?)
+        record::decode(&raw, read_byte_array(d)?)
     })
 }
 
 /// The key of an expiring entry. If this build does not know the kind, each value of the entry has a row of its own.
 pub fn entry_key(id: EntryId) -> Vec<u8> {
-    [&[id.kind.0], &id.id[..], &id.slot().to_be_bytes()].concat()
+    [&[id.kind.0], &id.id[..], &id.value_slot().to_be_bytes()].concat()
 }
 
 /// The value of a row of expiring entries.
-pub fn entry(expiry: Wall, value: &EntryValue) -> Vec<u8> {
+pub fn encode_entry(expiry: Wall, value: &EntryValue) -> Vec<u8> {
     encode_with(|e| e.array(3)?.u32(VERSION)?.u64(expiry.0)?.bytes(value.bytes())?.ok())
 }
 
@@ -199,11 +201,11 @@ pub fn is_statement_key(key: &[u8]) -> bool {
 }
 
 /// The value of a statement.
-pub fn statement(bytes: &[u8]) -> Vec<u8> {
+pub fn encode_statement(bytes: &[u8]) -> Vec<u8> {
     encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(bytes)?.ok())
 }
 
-/// Reads [`statement`].
+/// Reads [`encode_statement`].
 ///
 /// # Errors
 /// If the bytes are malformed.
@@ -212,27 +214,28 @@ pub fn read_statement(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 }
 
 /// The value of a row of pinned peers; its key is the node id.
-pub fn pinned(peer: &PinnedPeer) -> Vec<u8> {
+pub fn encode_pinned(peer: &PinnedPeer) -> Vec<u8> {
     let PinnedPeer { node, gossip_key, kem_key, address, .. } = peer;
     encode_with(|e| {
         e.array(5)?.u32(VERSION)?.bytes(&node.0)?.bytes(gossip_key)?.bytes(&kem_key[..])?.str(address)?.ok()
     })
 }
 
-/// Reads [`pinned`].
+/// Reads [`encode_pinned`].
 ///
 /// # Errors
 /// If the bytes are malformed.
 pub fn read_pinned(bytes: &[u8]) -> Result<PinnedPeer, WireFault> {
     decode_versioned(bytes, 5, |d| {
-        let (node, gossip_key, kem_key) = (NodeId(fixed(d)?), fixed(d)?, Box::new(fixed(d)?));
-        Ok(PinnedPeer::new(node, gossip_key, kem_key, text(d, MAX_ADDRESS_BYTES)?))
+        let (node, gossip_key, kem_key) =
+            (NodeId(read_byte_array(d)?), read_byte_array(d)?, Box::new(read_byte_array(d)?));
+        Ok(PinnedPeer::new(node, gossip_key, kem_key, read_text(d, MAX_ADDRESS_BYTES)?))
     })
 }
 
 /// The meta row.
-pub fn meta(meta: &Meta) -> Vec<u8> {
-    let Meta { incarnation, clock, floor, digest, purge_mark, .. } = meta;
+pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
+    let MetaRow { incarnation, clock, floor, digest, purge_mark, .. } = meta;
     let times = [(5, meta.put_back), (6, meta.active_at), (7, meta.deleted_until)];
     let times = || times.into_iter().filter_map(|(key, time)| Some((key, time?)));
     let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members)];
@@ -254,19 +257,19 @@ pub fn meta(meta: &Meta) -> Vec<u8> {
     })
 }
 
-/// Reads [`meta`].
+/// Reads [`encode_meta`].
 ///
 /// # Errors
 /// If the bytes are malformed.
-pub fn read_meta(bytes: &[u8]) -> Result<Meta, WireFault> {
+pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
     decode_versioned(bytes, 2, |d| {
-        let mut meta = Meta::default();
-        fields(d, |key, d| {
+        let mut meta = MetaRow::default();
+        read_fields(d, |key, d| {
             match key {
                 0 => meta.incarnation = Incarnation(d.u64()?),
                 1 => meta.clock = Hlc(d.u64()?),
                 2 => meta.floor = list(d, usize::MAX, read_floor_entry)?,
-                3 => meta.digest = Digest(fixed(d)?),
+                3 => meta.digest = Digest(read_byte_array(d)?),
                 4 => meta.purge_mark = Wall(d.u64()?),
                 5 => meta.put_back = Some(Wall(d.u64()?)),
                 6 => meta.active_at = Some(Wall(d.u64()?)),
@@ -282,7 +285,7 @@ pub fn read_meta(bytes: &[u8]) -> Result<Meta, WireFault> {
 }
 
 /// The version of any row. It distinguishes a store of a newer build from a damaged one.
-pub fn version(bytes: &[u8]) -> Option<u32> {
+pub fn row_version(bytes: &[u8]) -> Option<u32> {
     let mut d = Decoder::new(bytes);
     d.array().ok()??;
     d.u32().ok()
@@ -304,7 +307,7 @@ pub fn wrapping_secret_key(id: &[u8; 16]) -> Vec<u8> {
 }
 
 fn read_floor_entry(d: &mut Decoder<'_>) -> Result<(ReplicaId, u64), WireFault> {
-    tuple(d, 2)?;
+    expect_array_len(d, 2)?;
     Ok((read_replica(d)?, read_seq(d)?))
 }
 
@@ -314,7 +317,7 @@ fn decode_versioned<'b, T>(
     read: impl FnOnce(&mut Decoder<'b>) -> Result<T, WireFault>,
 ) -> Result<T, WireFault> {
     decode_with(bytes, |d| {
-        tuple(d, len)?;
+        expect_array_len(d, len)?;
         match d.u32()? {
             VERSION => read(d),
             _ => Err(WireFault("unsupported row version")),
@@ -324,4 +327,9 @@ fn decode_versioned<'b, T>(
 
 // Released names.
 #[doc(hidden)]
-pub use self::jws_secret_key as further_secret_key;
+pub use self::{
+    MetaRow as Meta, encode_cell as cell, encode_encrypted_cell as sealed_cell, encode_entry as entry,
+    encode_mark as mark, encode_meta as meta, encode_pinned as pinned, encode_record as record,
+    encode_statement as statement, jws_secret_key as further_secret_key, previous_record_key as former_key,
+    read_encrypted_cell as read_sealed_cell, row_version as version,
+};

@@ -3,8 +3,8 @@
 
 use minicbor::Decoder;
 
-use super::row::{VERSION, entry, entry_key, version};
-use crate::codec::{WireFault, decode_with, encode_into, tuple};
+use super::row::{VERSION, encode_entry, entry_key, row_version};
+use crate::codec::{WireFault, decode_with, encode_into, expect_array_len};
 use crate::state::{EntryId, EntryValue};
 use crate::time::Wall;
 
@@ -12,15 +12,15 @@ use crate::time::Wall;
 pub const PREVIOUS_VERSION: u32 = 1;
 
 /// Returns true if a row has the earlier version. Only for tables whose rows have one.
-pub fn is_former(value: &[u8]) -> bool {
-    version(value) == Some(PREVIOUS_VERSION)
+pub fn has_previous_version(value: &[u8]) -> bool {
+    row_version(value) == Some(PREVIOUS_VERSION)
 }
 
-/// Upgrades the value of a row. For revocations, see [`revocation`].
+/// Upgrades the value of a row. For revocations, see [`upgrade_revocation`].
 ///
 /// # Errors
 /// If the row is not of the earlier version.
-pub fn value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
+pub fn upgrade_value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
     let mut d = Decoder::new(bytes);
     let fields = d.array()?.ok_or(WireFault("indefinite lengths are not allowed"))?;
     if d.u32()? != PREVIOUS_VERSION {
@@ -36,7 +36,7 @@ pub fn value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 ///
 /// # Errors
 /// If the row does not hold a revocation.
-pub fn revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
+pub fn upgrade_revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
     let fault = WireFault("a revocation key must consist of a kind and 16 bytes");
     let (kind, id) = key.split_first().ok_or(fault)?;
     let id = id.try_into().map_err(|_| fault)?;
@@ -46,15 +46,18 @@ pub fn revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFa
         _ => return Err(WireFault("unknown revocation kind")),
     };
     let expiry = decode_with(value, |d| {
-        tuple(d, 2)?;
+        expect_array_len(d, 2)?;
         match d.u32()? {
             PREVIOUS_VERSION => Ok(Wall(d.u64()?)),
             _ => Err(WireFault("unsupported row version")),
         }
     })?;
-    Ok((entry_key(entry_id), entry(expiry, &EntryValue::default())))
+    Ok((entry_key(entry_id), encode_entry(expiry, &EntryValue::default())))
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::PREVIOUS_VERSION as FORMER;
+pub use self::{
+    PREVIOUS_VERSION as FORMER, has_previous_version as is_former, upgrade_revocation as revocation,
+    upgrade_value as value,
+};

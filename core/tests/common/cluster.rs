@@ -18,7 +18,7 @@ use symbolon_core::replica::{
     BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, RecoveredRows, Replica,
 };
 use symbolon_core::request::{
-    Actor, AnyAnswer, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, downcast_answer,
+    Actor, AnyResponse, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, downcast_answer,
 };
 use symbolon_core::state::{
     Client, ClientAuthMethod, CollectionInfo, CollectionValue, DataKey, EntryId, Scope, View,
@@ -31,7 +31,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 pub const EPOCH_MS: u64 = 1_800_000_000_000;
 
 /// An answer, with the receipt of which nodes hold its changes.
-pub type CallResult = (Result<AnyAnswer, Unavailable>, Receipt);
+pub type CallResult = (Result<AnyResponse, Unavailable>, Receipt);
 
 /// A question that revokes many entries at once.
 pub struct RevokeAll(pub Vec<(EntryId, Wall)>);
@@ -69,9 +69,9 @@ impl Question for ForceLookup {
     const NAME: &'static str = "miss";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
-        let wanted = on.state.newer(self.0.clone());
+        let wanted = on.state.newer_lookup(self.0.clone());
         match &wanted.thing {
-            DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) if on.state.has(&wanted) => {
+            DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) if on.state.has_newer(&wanted) => {
                 Outcome::answer(())
             }
             DataKey::Client(id) if on.state.get::<Client>(id).is_some() => Outcome::answer(()),
@@ -179,7 +179,7 @@ pub fn shop() -> Client {
 
 /// Defines a scope of this name and description.
 pub fn scope(name: &str) -> PutItem {
-    let kind = CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table");
+    let kind = CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table");
     PutItem { kind, id: name.into(), fields: serde_json::json!({ "description": name }) }
 }
 
@@ -269,7 +269,7 @@ impl Cluster {
         let node = &mut self.nodes[index];
         node.boots += 1;
         node.blocked.clear();
-        let recovered = testkit::rows(&node.disk).collect();
+        let recovered = testkit::disk_rows(&node.disk).collect();
         let seed = [index as u8 ^ node.boots; 32];
         let (replica, effects) =
             Replica::boot(node.config.clone(), node.crypto.clone(), node.keys.clone(), recovered, seed, now)?;
@@ -303,11 +303,11 @@ impl Cluster {
 
     /// Wipes the disk of a stopped node. Only its pins remain, since they are stored beside its identity.
     pub fn lose_disk(&mut self, index: usize) {
-        self.nodes[index].disk = testkit::after_loss(&self.nodes[index].disk);
+        self.nodes[index].disk = testkit::disk_after_loss(&self.nodes[index].disk);
     }
 
     pub fn peer_info(&self, index: usize) -> PeerInfo {
-        testkit::peer(&self.nodes[index].keys, &self.nodes[index].config)
+        testkit::peer_info(&self.nodes[index].keys, &self.nodes[index].config)
     }
 
     pub fn pin_all(&mut self) {
@@ -482,7 +482,7 @@ impl Cluster {
                 self.reports.insert(call, *stats);
             }
             Effect::Work { call, work } => {
-                self.handle(index, Event::Worked { call, outcome: Some(testkit::work(work)) });
+                self.handle(index, Event::Worked { call, outcome: Some(testkit::perform_work(work)) });
             }
             Effect::Note(fact) => self.nodes[index].facts.push(fact),
         }
@@ -578,7 +578,7 @@ impl Cluster {
         };
         let all: Vec<_> = up
             .map(|node| {
-                node.view.cells.assert_sound();
+                node.view.cells.assert_invariants();
                 of(node)
             })
             .collect();

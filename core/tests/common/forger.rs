@@ -59,7 +59,7 @@ impl Cluster {
             your_incarnation: self.nodes[to].view.identity.incarnation,
             changes: view.cells.vector().iter().collect(),
             digest: view.cells.root(),
-            purge_mark: view.entries.mark(),
+            purge_mark: view.entries.purge_mark(),
             ..Message::default()
         }
     }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::crdt::{Cell, Cut, CutPart, Delta, Dot, HybridClock, ReplicaId, StoreLoader, VersionVector};
+use symbolon_core::crdt::{Cell, CutPart, Delta, DeltaCut, Dot, HybridClock, ReplicaId, StoreLoader, VersionVector};
 use symbolon_core::time::Wall;
 
 use super::{Key, Store, TestRng, Value, live, replica};
@@ -78,7 +78,7 @@ struct Entry {
 struct Transfer {
     from: usize,
     to: usize,
-    cut: Cut<Key, Value>,
+    cut: DeltaCut<Key, Value>,
     staged: Vec<CutPart<Key, Value>>,
     truth: BTreeSet<Dot>,
 }
@@ -210,7 +210,7 @@ impl World {
     }
 
     fn transfer(&self, from: usize, to: usize) -> Transfer {
-        let cut = self.members[from].store.cut(self.members[to].store.vector());
+        let cut = self.members[from].store.cut_delta(self.members[to].store.vector());
         Transfer { from, to, cut, staged: Vec::new(), truth: self.members[from].truth.clone() }
     }
 
@@ -274,7 +274,7 @@ impl World {
 
     fn merge(&mut self, to: usize, delta: Delta<Key, Value>) -> Result<(), Violation> {
         let member = &mut self.members[to];
-        delta.cells.iter().for_each(|(_, cell)| member.clock.observe(cell.touched()));
+        delta.cells.iter().for_each(|(_, cell)| member.clock.observe(cell.last_modified()));
         let before = live(&member.store);
         let changes = member.store.merge(delta).map_err(Violation::Refused)?;
         if self.mistake.is_none() {
@@ -356,7 +356,7 @@ impl World {
                 return Err(Violation::DigestsDiffer);
             }
             if self.mistake.is_none() {
-                member.store.assert_sound();
+                member.store.assert_invariants();
             }
         }
         // Every op that reached a surviving disk has survived. The ops that it replaced are dead, and so are those

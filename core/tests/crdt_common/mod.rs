@@ -42,7 +42,7 @@ pub fn live(store: &Store) -> Live {
 
 /// Merges everything that `to` lacks and `from` has, as one delta.
 pub fn sync(from: &Store, to: &mut Store) {
-    to.merge(from.cut(to.vector()).delta()).expect("an honest cut");
+    to.merge(from.cut_delta(to.vector()).delta()).expect("an honest cut");
 }
 
 /// The whole state of a store, as a full sync sends it.

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use symbolon_core::login::{OpenSession, Session, session};
 use symbolon_core::oauth::{
     Authorization, Authorize, BearerError, ClientCertificate, ClientRequest, DpopProof, Form, GrantConsent,
-    GrantedTokens, IssueToken, OAuthError, Revoke, TokenReply, UserInfo, UserInfoReply, challenge,
+    GrantedTokens, IssueToken, OAuthError, Revoke, TokenReply, UserInfo, UserInfoReply, pkce_challenge,
 };
 use symbolon_core::request::{Change, Context, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, Profile, Sub};
@@ -52,11 +52,11 @@ impl Flow {
     pub fn sign_in_by(world: &World, amr: &[&str]) -> String {
         let known = WorkResults::default();
         let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
-        session::issue(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
+        session::issue_session(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
     }
 
     pub fn query(&self, more: &str) -> String {
-        let challenge = challenge(VERIFIER);
+        let challenge = pkce_challenge(VERIFIER);
         format!(
             "client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid+email+read&state=s+1&nonce=n1\
              &code_challenge={challenge}&code_challenge_method=S256{more}"
@@ -67,7 +67,7 @@ impl Flow {
         let cookie = is_signed_in.then(|| self.cookie.clone().into());
         let question = Authorize::new(query, cookie);
         let outcome = match self.world.decide(&question) {
-            Outcome::Work(work @ Work::Arbitrate(_)) => self.decide_after(&question, testkit::work(work)),
+            Outcome::Work(work @ Work::Arbitrate(_)) => self.decide_after(&question, testkit::perform_work(work)),
             outcome => outcome,
         };
         match outcome {

@@ -32,7 +32,7 @@ impl Directory {
     pub fn add_user(&mut self, user: &str, group: &str) {
         let (name, email) = (Some(format!("Mx {user}")), Some(format!("{user}@example.org")));
         self.world.put(user, &Profile { name, email, email_verified: Some(true), ..Profile::default() });
-        self.world.put(user, &Sub::of_file("ldap", user));
+        self.world.put(user, &Sub::for_file_user("ldap", user));
         self.world.put(&Membership::id(user, group), &Membership::default());
     }
 }

@@ -156,8 +156,8 @@ impl World {
         let hlc = Hlc::at(Wall(NOW.0 + self.writes));
         let cell = CellId::new(collection, id);
         self.view.cells.write(self.writer(), cell.clone(), value, hlc);
-        self.view.note_aliases(&cell);
-        self.view.note_settings(&cell);
+        self.view.update_user_name_index(&cell);
+        self.view.update_settings_index(&cell);
     }
 
     pub fn remove<T: CollectionValue>(&mut self, id: &str) {
@@ -176,7 +176,7 @@ impl World {
     }
 
     pub fn delete_client(&mut self, id: &str) {
-        self.put_value(status::CLIENTS, id, status::denied());
+        self.put_value(status::CLIENTS, id, status::denied_value());
     }
 
     /// Publishes a fresh key and signs with it.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use symbolon_core::admin::*;
-use symbolon_core::apps::forward_auth::{Check, CheckResult};
+use symbolon_core::apps::forward_auth::{CheckResult, ForwardAuthCheck};
 use symbolon_core::apps::ldap::{Bind, ConfirmBind, Dn, LdapResult};
 use symbolon_core::login::*;
 use symbolon_core::oauth::*;
@@ -79,7 +79,7 @@ pub fn known_browser(fixture: &mut Fixture) -> Presenter {
 pub fn site_cookie(fixture: &mut Fixture) -> Presenter {
     let cookie = fixture.site_cookie();
     Box::new(move |node| {
-        match node.ask(Check { app: "wiki".into(), headers: site_headers(Some(&cookie)) }).result() {
+        match node.ask(ForwardAuthCheck { app: "wiki".into(), headers: site_headers(Some(&cookie)) }).result() {
             CheckResult::Session => Response::Accepted,
             CheckResult::Unavailable => Response::Unavailable,
             _ => Response::Rejected,
@@ -165,7 +165,7 @@ pub fn user_invitation(fixture: &mut Fixture, creator: Actor) -> Presenter {
 pub fn node_invitation(fixture: &mut Fixture, creator: Actor) -> Presenter {
     let crypto = fixture.probe(0).crypto;
     let (key, newcomer) = (fixture.must(OnBehalfOf(creator, Invite)).key(&crypto), IdentityKeys::generate(&crypto));
-    let node = testkit::peer(&newcomer, &config("newcomer"));
+    let node = testkit::peer_info(&newcomer, &config("newcomer"));
     let (by_invitation, by_newcomer) = (key.sign(&join_message(&node)), newcomer.signer().sign(&join_message(&node)));
     let join = Join { node, invitation: key.public(), by_invitation, by_newcomer };
     Box::new(move |node| response(node.ask(join.clone()), Refusal::Unavailable))

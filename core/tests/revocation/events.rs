@@ -172,7 +172,8 @@ pub fn add_authenticator(fixture: &mut Fixture) {
 
 /// Marks a stopped node's database as restored from a backup.
 fn restore(cluster: &mut Cluster, index: usize) {
-    let meta = testkit::rows(&cluster.nodes[index].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let meta =
+        testkit::disk_rows(&cluster.nodes[index].disk).find(|row| row.table == Table::Meta).expect("it has booted");
     let restored = meta.mark_restored(cluster.now(index).wall).expect("a meta row");
     testkit::write(&mut cluster.nodes[index].disk, vec![restored]);
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
-use symbolon_core::apps::forward_auth::{self, Callback, CallbackResult, Check, Headers, SiteCookie};
+use symbolon_core::apps::forward_auth::{self, Callback, CallbackResult, ForwardAuthCheck, Headers, SiteCookie};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::{IssuedSession, session};
-use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, IssueToken, TokenReply, challenge};
+use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, IssueToken, TokenReply, pkce_challenge};
 use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Sub, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS};
@@ -45,7 +45,7 @@ impl Probe {
             match question.decide(&Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto })
             {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
-                Outcome::Work(work) => known.learn(testkit::work(work)),
+                Outcome::Work(work) => known.record_result(testkit::perform_work(work)),
             }
         }
     }
@@ -54,7 +54,7 @@ impl Probe {
     pub fn session(&self) -> IssuedSession {
         let on = Context { state: &self.view, known: &WorkResults::default(), now: self.now, crypto: &self.crypto };
         let sub = self.view.user("eva").map_or(Sub([0; 16]), |user| user.sub);
-        let (cookie, session) = session::issue(&on, "eva", sub, &["pwd"]).expect("a wrapping key");
+        let (cookie, session) = session::issue_session(&on, "eva", sub, &["pwd"]).expect("a wrapping key");
         IssuedSession { cookie, session }
     }
 }
@@ -153,8 +153,8 @@ impl Fixture {
     }
 
     pub fn site_cookie(&mut self) -> SiteCookie {
-        let verdict = self.ask(Check { app: "wiki".into(), headers: site_headers(None) });
-        let forward_auth::Verdict::SignIn(pending, url) = verdict else { panic!("{verdict:?}") };
+        let verdict = self.ask(ForwardAuthCheck { app: "wiki".into(), headers: site_headers(None) });
+        let forward_auth::ProxyVerdict::SignIn(pending, url) = verdict else { panic!("{verdict:?}") };
         let query = self.authorize(url.split_once('?').expect("a query").1).into();
         let result = self.must(Callback { query, headers: site_headers(Some(&pending)) });
         let CallbackResult::Continue { mut cookies, .. } = result else { panic!("{result:?}") };
@@ -181,7 +181,7 @@ pub fn eva() -> Actor {
 }
 
 pub fn authorization_query(app: &str, scope: &str) -> String {
-    let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     format!("client_id={app}&redirect_uri={APP}&response_type=code&scope={scope}&{pkce}")
 }
 

@@ -1,4 +1,4 @@
-//! The explanation of a user's access to an app.
+//! The API response that explains whether a user has access to an app.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -8,11 +8,11 @@ use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
 /// The orders in which the console and the CLI list users.
-pub const ORDERS: [&str; 4] = ["username", "name", "oldest-sign-in", "latest-sign-in"];
+pub const SORT_ORDERS: [&str; 4] = ["username", "name", "oldest-sign-in", "latest-sign-in"];
 /// How long a client waits before it repeats an invitation that the mail server deferred.
 pub const DEFERRAL_PAUSE_S: u64 = 60;
 
-/// A user's position in one of the [`ORDERS`]. An unknown sign-in counts as the oldest.
+/// A user's position in one of the [`SORT_ORDERS`]. An unknown sign-in counts as the oldest.
 pub fn sort_key(order: &str, username: &str, name: &str, last_sign_in: Option<u64>) -> (u64, String, String) {
     let (time, name) = match order {
         "name" => (0, name),
@@ -131,7 +131,7 @@ pub struct UserEdit {
 
 impl BulkAction {
     /// The action that the console and the CLI offer under this name. `invited_ms` identifies the user's invitation.
-    pub fn named(name: &str, group: &str, invited_ms: Option<u64>) -> Option<BulkAction> {
+    pub fn from_name(name: &str, group: &str, invited_ms: Option<u64>) -> Option<BulkAction> {
         let (groups, none) = (BTreeSet::from([group.to_owned()]), UserEdit::default());
         Some(match name {
             "invite" => BulkAction::Invite { replaces: None },

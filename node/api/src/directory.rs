@@ -1,4 +1,4 @@
-//! The recheck of directory users, `POST /api/admin/directory/recheck`.
+//! The request and response of `POST /api/admin/directory/recheck`, which checks users against the directory again.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -36,7 +36,7 @@ pub enum Severity {
 
 impl Health {
     /// The status of a member that responds. If its readiness is unknown, only replication counts.
-    pub fn of_reachable(readiness: Option<&Readiness>, is_behind: bool) -> Health {
+    pub fn for_reachable_member(readiness: Option<&Readiness>, is_behind: bool) -> Health {
         match readiness {
             Some(readiness) if !readiness.ready => Health::NotReady,
             Some(readiness) if !readiness.alarms.is_empty() => Health::NeedsAttention,
@@ -89,7 +89,11 @@ mod tests {
                 let alarms = vec![Condition { name: "impersonated".into(), detail: String::new() }; alarms];
                 Readiness { ready, reasons: Vec::new(), alarms, version: String::new() }
             });
-            assert_eq!(Health::of_reachable(readiness.as_ref(), is_behind), expected, "{readiness:?} {is_behind}");
+            assert_eq!(
+                Health::for_reachable_member(readiness.as_ref(), is_behind),
+                expected,
+                "{readiness:?} {is_behind}"
+            );
         }
     }
 }

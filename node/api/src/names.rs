@@ -1,4 +1,4 @@
-//! Renames of users and groups.
+//! The API types for renaming users and groups.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

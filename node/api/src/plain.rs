@@ -1,4 +1,4 @@
-//! Entries of plain collections, such as `/api/admin/scopes`.
+//! The API type for entries of collections with generic CRUD routes, such as `/api/admin/scopes`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

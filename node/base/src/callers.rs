@@ -36,7 +36,7 @@ pub struct Network {
 
 impl TrustedProxies {
     /// Whether the addresses that this node sees are those of real clients, and not of an unconfigured proxy.
-    pub fn are_known(&self) -> bool {
+    pub fn sees_real_addresses(&self) -> bool {
         self.are_direct || !self.balancers.is_empty() || !self.proxies.is_empty()
     }
 
@@ -56,7 +56,7 @@ impl TrustedProxies {
 
     /// The caller who sent a request. Each proxy appends the address from which it got the request to `X-Forwarded-For`, and callers can write
     /// anything before that. So the caller is the last address there that is not a proxy of the configuration.
-    pub fn behind(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
+    pub fn client_address(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
         let mut caller = peer;
         let lines = headers.get_all("x-forwarded-for").iter().rev();
         let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
@@ -185,7 +185,7 @@ fn parse_v2(header: &[u8]) -> Option<Option<SocketAddr>> {
 }
 
 /// The network that belongs to one caller: an IPv4 address, or the first 64 bits of an IPv6 address.
-pub fn network(address: IpAddr) -> IpAddr {
+pub fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),
         IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 64 << 64).into()),

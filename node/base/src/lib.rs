@@ -8,6 +8,7 @@ pub mod backup;
 pub mod callers;
 pub mod certificate;
 pub mod cluster;
+#[rustfmt::skip]
 mod compat;
 pub mod config;
 pub mod crypto;

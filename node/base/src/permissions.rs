@@ -9,16 +9,16 @@ use std::path::Path;
 /// All permissions of the group and of other users.
 pub const GROUP_AND_OTHERS: u32 = 0o077;
 /// All permissions of users who are neither the owner nor in the group.
-pub const OTHERS: u32 = 0o007;
+pub const OTHERS_BITS: u32 = 0o007;
 /// The write permission of the group and of other users.
 pub const SHARED_WRITE: u32 = 0o022;
 
 /// The mode bit of directories that are meant to be shared, such as `/tmp`.
 const STICKY: u32 = 0o1000;
 
-/// The result of [`restrict`].
+/// The result of [`restrict_permissions`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Restriction {
+pub enum RestrictOutcome {
     /// There was nothing to remove.
     Unchanged,
     /// The permissions were removed.
@@ -40,19 +40,23 @@ pub enum Restriction {
 ///
 /// # Errors
 /// An error of the file system, for example because it is read-only.
-pub fn restrict(path: &Path, excess: u32) -> io::Result<Restriction> {
+pub fn restrict_permissions(path: &Path, excess: u32) -> io::Result<RestrictOutcome> {
     let metadata = match fs::metadata(path) {
-        Err(problem) if problem.kind() == io::ErrorKind::NotFound => return Ok(Restriction::Unchanged),
+        Err(problem) if problem.kind() == io::ErrorKind::NotFound => return Ok(RestrictOutcome::Unchanged),
         metadata => metadata?,
     };
     let mode = metadata.mode() & 0o7777;
     let is_eligible = metadata.is_file() || (metadata.is_dir() && mode & STICKY == 0);
     if !is_eligible || mode & excess == 0 {
-        return Ok(Restriction::Unchanged);
+        return Ok(RestrictOutcome::Unchanged);
     }
     if metadata.uid() != rustix::process::geteuid().as_raw() {
-        return Ok(Restriction::NotOwned { mode: mode & 0o777 });
+        return Ok(RestrictOutcome::NotOwned { mode: mode & 0o777 });
     }
     fs::set_permissions(path, Permissions::from_mode(mode & !excess))?;
-    Ok(Restriction::Tightened { from: mode & 0o777, to: mode & !excess & 0o777 })
+    Ok(RestrictOutcome::Tightened { from: mode & 0o777, to: mode & !excess & 0o777 })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{OTHERS_BITS as OTHERS, RestrictOutcome as Restriction, restrict_permissions as restrict};

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedGroup, ImportedUser, Note};
 
-use crate::{File, MAX_BYTES, MAX_ERRORS, MAX_USERS, Parsed, Source, note, sniff};
+use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExport, note_at, sniff};
 
 /// The result of a reader while it is being built.
 #[derive(Default)]
 pub(crate) struct Collector {
-    pub(crate) source: Source,
+    pub(crate) source: ParsedExport,
     errors: Vec<Note>,
     group_names: BTreeSet<String>,
     /// The first spelling of each group name, by its lowercase form.
@@ -20,7 +20,7 @@ pub(crate) struct Collector {
 
 impl Collector {
     /// An empty result, which is already stopped if the files are too large.
-    pub(crate) fn new(files: &[File]) -> Collector {
+    pub(crate) fn new(files: &[InputFile]) -> Collector {
         let mut collector = Collector::default();
         let mut total = 0;
         let too_large = files.iter().find(|file| {
@@ -29,7 +29,10 @@ impl Collector {
         });
         if let Some(file) = too_large {
             let limit = MAX_BYTES >> 20;
-            collector.stop(note(&file.name, format!("the files are larger than {limit} MiB: import them in parts")));
+            collector.stop_with_error(note_at(
+                &file.name,
+                format!("the files are larger than {limit} MiB: import them in parts"),
+            ));
         }
         collector
     }
@@ -39,49 +42,49 @@ impl Collector {
         self.has_exceeded_limit || self.errors.len() >= MAX_ERRORS
     }
 
-    pub(crate) fn error(&mut self, error: Note) {
+    pub(crate) fn add_error(&mut self, error: Note) {
         if !self.is_stopped() {
             self.errors.push(error);
         }
     }
 
     /// Records that a limit was exceeded.
-    pub(crate) fn stop(&mut self, error: Note) {
-        self.error(error);
+    pub(crate) fn stop_with_error(&mut self, error: Note) {
+        self.add_error(error);
         self.has_exceeded_limit = true;
     }
 
-    pub(crate) fn note(&mut self, location: &str, message: impl Into<String>) {
-        self.source.notes.push(note(location, message));
+    pub(crate) fn add_note(&mut self, location: &str, message: impl Into<String>) {
+        self.source.notes.push(note_at(location, message));
     }
 
     /// Adds a user, and those of their groups that are new.
-    pub(crate) fn user(&mut self, user: ImportedUser) {
+    pub(crate) fn add_user(&mut self, user: ImportedUser) {
         if self.source.records.users.len() == MAX_USERS {
             let message = format!("the files contain more than {MAX_USERS} users: import them in parts");
-            return self.stop(note(user.location, message));
+            return self.stop_with_error(note_at(user.location, message));
         }
         for name in &user.groups {
-            self.group(&user.location, name, None);
+            self.add_group(&user.location, name, None);
         }
         self.source.records.users.push(user);
     }
 
     /// Adds a group, unless one with this name was added before.
-    pub(crate) fn group(&mut self, location: &str, name: &str, description: Option<&str>) {
+    pub(crate) fn add_group(&mut self, location: &str, name: &str, description: Option<&str>) {
         if self.group_names.contains(name) {
             return;
         }
         if self.group_names.len() == MAX_USERS {
             let message = format!("the files contain more than {MAX_USERS} groups: import them in parts");
-            return self.stop(note(location, message));
+            return self.stop_with_error(note_at(location, message));
         }
         self.group_names.insert(name.to_owned());
         let first = self.group_spellings.entry(name.to_lowercase()).or_insert_with(|| name.to_owned());
         if first != name {
             let message =
                 format!("\"{first}\" and \"{name}\" become separate groups: spell them alike to merge them");
-            self.note(location, message);
+            self.add_note(location, message);
         }
         let profile = description.map(|text| ("description".to_owned(), text.into())).into_iter().collect();
         self.source.records.groups.push(ImportedGroup { location: location.into(), name: name.into(), profile });
@@ -99,14 +102,14 @@ impl Collector {
              imported as plain passwords, so the hash itself would sign the user in. If they are hashes, name the CSV \
              column password_hash, or prefix each with its scheme"
         );
-        self.source.notes.push(note(location, message));
+        self.source.notes.push(note_at(location, message));
     }
 
     /// The result. Files without any user are an error.
-    pub(crate) fn finish(mut self, files: &[File]) -> Parsed {
+    pub(crate) fn finish(mut self, files: &[InputFile]) -> ParseResult {
         if self.errors.is_empty() && self.source.records.users.is_empty() {
             let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
-            self.errors.push(note(names.join(", "), "no users were found: check that this is the right file"));
+            self.errors.push(note_at(names.join(", "), "no users were found: check that this is the right file"));
         }
         if self.errors.is_empty() { Ok(self.source) } else { Err(self.errors) }
     }
@@ -125,12 +128,12 @@ pub(crate) fn complete_name(profile: &mut Map<String, Value>) {
 pub(crate) mod testing {
     use super::*;
 
-    pub(crate) fn file(name: &str, bytes: impl AsRef<[u8]>) -> File {
-        File { name: name.to_owned(), bytes: bytes.as_ref().to_vec().into() }
+    pub(crate) fn file(name: &str, bytes: impl AsRef<[u8]>) -> InputFile {
+        InputFile { name: name.to_owned(), bytes: bytes.as_ref().to_vec().into() }
     }
 
     /// The users as JSON, without their locations and without fields that have their default value.
-    pub(crate) fn users(parsed: Parsed) -> Value {
+    pub(crate) fn users_json(parsed: ParseResult) -> Value {
         let default = serde_json::to_value(ImportedUser::default()).unwrap();
         let compact = |user: &ImportedUser| {
             let Value::Object(mut fields) = serde_json::to_value(user).unwrap() else { unreachable!() };
@@ -142,7 +145,7 @@ pub(crate) mod testing {
 
     /// Asserts that there is exactly one error, that it names `cause`, and that it does not reveal `s3cret`.
     #[track_caller]
-    pub(crate) fn assert_error(parsed: Parsed, location: &str, cause: &str) {
+    pub(crate) fn assert_error(parsed: ParseResult, location: &str, cause: &str) {
         let errors = parsed.err().unwrap_or_else(|| panic!("accepted, but expected: {cause}"));
         let [error] = errors.as_slice() else { panic!("{errors:?}") };
         assert!(error.location == location && error.message.contains(cause), "{error:?}, not {location}: {cause}");
@@ -165,10 +168,10 @@ pub(crate) mod testing {
     #[test]
     fn limits_stop_the_reader() {
         let mut collector = Collector::default();
-        (0..=MAX_USERS).for_each(|_| collector.user(ImportedUser::default()));
+        (0..=MAX_USERS).for_each(|_| collector.add_user(ImportedUser::default()));
         assert_error(collector.finish(&[]), "", "250000 users");
 
-        let large = [File { name: "large".into(), bytes: vec![0; MAX_BYTES + 1].into() }];
+        let large = [InputFile { name: "large".into(), bytes: vec![0; MAX_BYTES + 1].into() }];
         for read in [crate::csv::read, crate::ldif::read, crate::htpasswd::read] {
             assert_error(read(&large), "large", "512 MiB");
         }

@@ -6,10 +6,10 @@ use symbolon_api::import::{ImportedUser, Note};
 use zeroize::Zeroizing;
 
 use crate::collect::Collector;
-use crate::{File, Parsed, note, sniff, text};
+use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 /// Reads password files and group files, in any order.
-pub fn read(files: &[File]) -> Parsed {
+pub fn read(files: &[InputFile]) -> ParseResult {
     let mut collector = Collector::new(files);
     if collector.is_stopped() {
         return collector.finish(files);
@@ -18,7 +18,7 @@ pub fn read(files: &[File]) -> Parsed {
     for file in files {
         match decode(file) {
             Ok(text) => texts.push((file.name.as_str(), text)),
-            Err(error) => collector.error(error),
+            Err(error) => collector.add_error(error),
         }
     }
     let (with_hashes, others): (Vec<_>, Vec<_>) =
@@ -35,7 +35,8 @@ pub fn read(files: &[File]) -> Parsed {
     let positions: BTreeMap<String, usize> = users.map(|(position, user)| (user.name.clone(), position)).collect();
     for (name, text) in group_files {
         if positions.is_empty() {
-            collector.error(note(*name, "this looks like a group file: pass the htpasswd file together with it"));
+            collector
+                .add_error(note_at(*name, "this looks like a group file: pass the htpasswd file together with it"));
         } else {
             read_groups(name, text, &positions, &mut collector);
         }
@@ -43,22 +44,22 @@ pub fn read(files: &[File]) -> Parsed {
     collector.finish(files)
 }
 
-fn decode(file: &File) -> Result<std::borrow::Cow<'_, str>, Note> {
+fn decode(file: &InputFile) -> Result<std::borrow::Cow<'_, str>, Note> {
     if let Some(message) = sniff::binary_format(&file.bytes) {
-        return Err(note(&file.name, message));
+        return Err(note_at(&file.name, message));
     }
     let text = text::decode(file)?;
-    sniff::other_format(&text, "htpasswd").map_or(Ok(text), |message| Err(note(&file.name, message)))
+    sniff::other_format(&text, "htpasswd").map_or(Ok(text), |message| Err(note_at(&file.name, message)))
 }
 
 /// The lines that are neither empty nor comments, with their numbers.
-fn content(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let lines = sniff::lines(text).map(|line| line.trim_start_matches('\u{feff}').trim());
+fn content_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines = sniff::split_lines(text).map(|line| line.trim_start_matches('\u{feff}').trim());
     (1..).zip(lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 
 fn entries(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    content(text).filter_map(|(_, line)| line.split_once(':'))
+    content_lines(text).filter_map(|(_, line)| line.split_once(':'))
 }
 
 /// Whether a file without marked hashes lists groups. `staff:ada` could also be a user with a DES hash or a plaintext
@@ -69,19 +70,19 @@ fn has_groups(text: &str, users: &BTreeSet<String>) -> bool {
 }
 
 fn read_users(file: &str, text: &str, collector: &mut Collector) {
-    for (number, line) in content(text) {
+    for (number, line) in content_lines(text) {
         if collector.is_stopped() {
             return;
         }
         let location = format!("{file}, line {number}");
-        match user(line) {
-            Ok(user) => collector.user(ImportedUser { location, ..user }),
-            Err(message) => collector.error(note(location, message)),
+        match parse_user(line) {
+            Ok(user) => collector.add_user(ImportedUser { location, ..user }),
+            Err(message) => collector.add_error(note_at(location, message)),
         }
     }
 }
 
-fn user(line: &str) -> Result<ImportedUser, &'static str> {
+fn parse_user(line: &str) -> Result<ImportedUser, &'static str> {
     let is_digest = |text: &str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let is_marked = |text: &str| text.starts_with("$$") || sniff::is_hash(text);
@@ -121,32 +122,33 @@ fn user(line: &str) -> Result<ImportedUser, &'static str> {
 fn read_groups(file: &str, text: &str, users: &BTreeMap<String, usize>, collector: &mut Collector) {
     /// The name is copied to every member.
     const MAX_NAME_BYTES: usize = 256;
-    for (number, line) in content(text) {
+    for (number, line) in content_lines(text) {
         if collector.is_stopped() {
             return;
         }
         let location = format!("{file}, line {number}");
         let entry = line.split_once(':').map(|(group, members)| (group.trim(), members));
         let Some((group, list)) = entry.filter(|(group, _)| (1..=MAX_NAME_BYTES).contains(&group.len())) else {
-            collector.error(note(location, "this line is not of the form GROUP: USER USER: correct it"));
+            collector.add_error(note_at(location, "this line is not of the form GROUP: USER USER: correct it"));
             continue;
         };
-        collector.group(&location, group, None);
+        collector.add_group(&location, group, None);
         let mut unknown = 0;
-        for member in members(list) {
+        for member in split_members(list) {
             match users.get(member) {
                 Some(position) => drop(collector.source.records.users[*position].groups.insert(group.to_owned())),
                 None => unknown += 1,
             }
         }
         if unknown > 0 {
-            collector.note(&location, format!("members that are in no htpasswd file are not imported: {unknown}"));
+            collector
+                .add_note(&location, format!("members that are in no htpasswd file are not imported: {unknown}"));
         }
     }
 }
 
 /// The names in a list. Like Apache, this separates them by white space, except within quotation marks.
-fn members(mut rest: &str) -> impl Iterator<Item = &str> {
+fn split_members(mut rest: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         rest = rest.trim_start();
         let (name, after) = match rest.chars().next()? {
@@ -163,7 +165,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::collect::testing::{assert_error, encodings, file, users};
+    use crate::collect::testing::{assert_error, encodings, file, users_json};
 
     const USERS: &str = "# Staff\nada:$2y$05$abc\n\n  Bob Ross:{SHA}abc=:a comment \ncy:rqXexS6ZhobKA\n\
                          dee:!$6$abc\neve:{PLAIN}s3cret\n";
@@ -182,20 +184,20 @@ mod tests {
             let parsed = read(&[staff, file("b", bytes), file("c", "ops:ada")]);
             let source = parsed.as_ref().ok().unwrap();
             assert_eq!((source.records.groups.len(), source.notes[0].location.as_str()), (3, "a, line 1"));
-            assert_eq!(users(parsed), expected);
+            assert_eq!(users_json(parsed), expected);
         }
     }
 
     #[test]
     fn file_with_only_unmarked_hashes_contains_users() {
         let parsed = read(&[file("a", "cy:rqXexS6ZhobKA\n")]);
-        assert_eq!(users(parsed), json!([{ "name": "cy", "password_hash": "rqXexS6ZhobKA" }]));
+        assert_eq!(users_json(parsed), json!([{ "name": "cy", "password_hash": "rqXexS6ZhobKA" }]));
     }
 
     #[test]
     fn dollar_signs_from_a_compose_file_are_unescaped() {
         let parsed = read(&[file("a", "cy:$$2y$$05$$abc\n")]);
-        assert_eq!(users(parsed), json!([{ "name": "cy", "password_hash": "$2y$05$abc" }]));
+        assert_eq!(users_json(parsed), json!([{ "name": "cy", "password_hash": "$2y$05$abc" }]));
     }
 
     #[test]

@@ -26,7 +26,7 @@ pub const MAX_USERS: usize = 250_000;
 pub const MAX_ERRORS: usize = 100;
 
 /// A file to import.
-pub struct File {
+pub struct InputFile {
     /// The file name, for error messages.
     pub name: String,
     /// The contents.
@@ -35,7 +35,7 @@ pub struct File {
 
 /// The contents of a source's files.
 #[derive(Default)]
-pub struct Source {
+pub struct ParsedExport {
     /// What can be imported.
     pub records: Records,
     /// What is not imported, or is imported in a different form.
@@ -45,9 +45,13 @@ pub struct Source {
 }
 
 /// The contents of the files, or at most [`MAX_ERRORS`] errors.
-pub type Parsed = Result<Source, Vec<Note>>;
+pub type ParseResult = Result<ParsedExport, Vec<Note>>;
 
 /// A note about the record at `location`.
-pub fn note(location: impl Into<String>, message: impl Into<String>) -> Note {
+pub fn note_at(location: impl Into<String>, message: impl Into<String>) -> Note {
     Note { location: location.into(), message: message.into() }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{InputFile as File, ParseResult as Parsed, ParsedExport as Source, note_at as note};

@@ -24,7 +24,10 @@ pub fn check_claim(name: &str, value: &Value) -> Result<(), String> {
     let fits = |text: &str, max: usize| text.len() <= max && !text.contains(char::is_control);
     let is_text = |value: &Value| value.as_str().is_some_and(|text| fits(text, MAX_VALUE_BYTES));
     if name.is_empty() || !fits(name, MAX_NAME_BYTES) || TOKEN_CLAIMS.contains(&name) {
-        return Err(format!("the claim {} is not imported, because its name is reserved or invalid", quoted(name)));
+        return Err(format!(
+            "the claim {} is not imported, because its name is reserved or invalid",
+            quote_name(name)
+        ));
     }
     match value {
         Value::Bool(_) | Value::Number(_) => Ok(()),
@@ -33,7 +36,7 @@ pub fn check_claim(name: &str, value: &Value) -> Result<(), String> {
         _ => Err(format!(
             "the claim {} is not imported: a claim must be a number, a boolean, one line of up to {MAX_VALUE_BYTES} \
              bytes, or a list of up to {MAX_VALUES} such lines",
-            quoted(name)
+            quote_name(name)
         )),
     }
 }
@@ -49,7 +52,7 @@ pub fn check_redirect_uri(uri: &str) -> Result<(), String> {
     };
     Err(format!(
         "the redirect URI {} is not imported, because {problem}: add the URIs that the app sends",
-        quoted(uri)
+        quote_name(uri)
     ))
 }
 
@@ -72,6 +75,6 @@ fn has_uri_characters(uri: &str) -> bool {
 }
 
 /// A name from a file, shortened and escaped for a message.
-pub fn quoted(name: &str) -> String {
+pub fn quote_name(name: &str) -> String {
     format!("{:?}", name.chars().take(MAX_NAME_BYTES).collect::<String>())
 }

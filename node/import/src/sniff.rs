@@ -24,7 +24,7 @@ pub(crate) fn binary_format(bytes: &[u8]) -> Option<&'static str> {
 
 /// The error for an archive that is given in place of the directory that it contains: ZIP, gzip, xz, Zstandard, 7z,
 /// bzip2 or tar.
-pub(crate) fn archive(bytes: &[u8]) -> Option<&'static str> {
+pub(crate) fn archive_error(bytes: &[u8]) -> Option<&'static str> {
     const SIGNATURES: [&[u8]; 5] = [b"PK\x03\x04", b"\x1f\x8b", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf"];
     let is_bzip2 = bytes.starts_with(b"BZh") && bytes.get(4..10) == Some(b"1AY&SY");
     let is_tar = matches!(bytes.get(257..265), Some(b"ustar\x0000" | b"ustar  \0"));
@@ -43,7 +43,7 @@ pub(crate) fn is_system_file(path: &str) -> bool {
 /// The format that a text appears to have.
 pub(crate) fn text_format(text: &str) -> Option<&'static str> {
     let is_content = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with("version:");
-    let first = lines(text).map(str::trim).find(is_content)?;
+    let first = split_lines(text).map(str::trim).find(is_content)?;
     match first.split_once(':') {
         _ if first.starts_with(['{', '[']) => Some("JSON"),
         _ if first.starts_with('<') => Some("XML"),
@@ -63,7 +63,7 @@ pub(crate) fn other_format(text: &str, expected: &str) -> Option<String> {
 }
 
 /// The scheme and the rest of a value such as `{SSHA}…` (RFC 2307, section 5.3).
-pub(crate) fn scheme(value: &str) -> Option<(&str, &str)> {
+pub(crate) fn split_hash_scheme(value: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = value.strip_prefix('{')?.split_once('}')?;
     let is_name = scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     (is_name && !scheme.is_empty()).then_some((scheme, rest))
@@ -76,12 +76,12 @@ pub(crate) fn is_hash(value: &str) -> bool {
         Some(rest) => rest.split_once('$').is_some_and(|(id, _)| CRYPT_IDS.contains(&id) || is_family(id)),
         None => is_family(value) && value.matches('$').count() >= 2,
     };
-    is_crypt || scheme(value).is_some_and(|(_, rest)| !rest.is_empty())
+    is_crypt || split_hash_scheme(value).is_some_and(|(_, rest)| !rest.is_empty())
 }
 
 /// Whether a value is a locked hash. `passwd -l` and LDAP Account Manager insert `!` before it, and Solaris `*LK*`.
 pub(crate) fn is_locked_hash(value: &str) -> bool {
-    let (scheme, rest) = scheme(value).unwrap_or(("", value));
+    let (scheme, rest) = split_hash_scheme(value).unwrap_or(("", value));
     rest.starts_with("*LK*") || rest.starts_with('!') && (!scheme.is_empty() || is_hash(rest.trim_start_matches('!')))
 }
 
@@ -117,18 +117,18 @@ pub(crate) fn resembles_hash(value: &str) -> bool {
 }
 
 /// The lines of a text that uses LF, CRLF or CR.
-pub(crate) fn lines(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn split_lines(text: &str) -> impl Iterator<Item = &str> {
     text.split_terminator('\n').flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::{File, Parsed, authelia, keycloak, pocket_id};
+    use crate::{InputFile, ParseResult, authelia, keycloak, pocket_id};
 
-    type Reader = fn(&[File]) -> Parsed;
+    type Reader = fn(&[InputFile]) -> ParseResult;
 
-    fn file(name: &str, bytes: &[u8]) -> File {
-        File { name: name.to_owned(), bytes: bytes.to_vec().into() }
+    fn file(name: &str, bytes: &[u8]) -> InputFile {
+        InputFile { name: name.to_owned(), bytes: bytes.to_vec().into() }
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
                 assert!(errors[0].message.contains("archive"), "{errors:?}");
             }
         }
-        assert_eq!(super::archive(format!("{}mustard seed", " ".repeat(256)).as_bytes()), None);
+        assert_eq!(super::archive_error(format!("{}mustard seed", " ".repeat(256)).as_bytes()), None);
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Runs slow work on threads of its own. A limited number of jobs run at once, a few more may wait, and all others
-//! are refused as overloaded.
+//! A thread pool for blocking work, such as password hashing. A limited number of jobs run at once, a few more may
+//! wait, and all others are rejected as overloaded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -58,7 +58,7 @@ impl Drop for JobGuard {
 impl BlockingPool for WorkerPool {
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         let fetcher = self.fetcher.clone();
-        Box::pin(async move { fetcher.probe(call).await })
+        Box::pin(async move { fetcher.probe_upstream(call).await })
     }
 
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
@@ -71,7 +71,7 @@ impl BlockingPool for WorkerPool {
         }
         if let Work::Call(call) = work {
             let fetcher = self.fetcher.clone();
-            return Box::pin(async move { Some(fetcher.call(call).await) });
+            return Box::pin(async move { Some(fetcher.call_upstream(call).await) });
         }
         if let Work::Fetch { address, max_age, source } = work {
             let fetcher = self.fetcher.clone();
@@ -104,13 +104,13 @@ impl BlockingPool for WorkerPool {
 
 /// Waits for the key that the provider generates on its own thread. After a timeout, the next request gets that key.
 async fn generate_rsa_key(crypto: Crypto) -> Option<WorkResult> {
-    const PAUSE: Duration = Duration::from_millis(20);
-    const ATTEMPTS: usize = 600;
-    for _ in 0..ATTEMPTS {
+    const RETRY_DELAY: Duration = Duration::from_millis(20);
+    const MAX_ATTEMPTS: usize = 600;
+    for _ in 0..MAX_ATTEMPTS {
         if let Some(key) = crypto.jws.generate(JwsAlgorithm::Rs256, &*crypto.random) {
             return Some(WorkResult::RsaKey(key));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
     None
 }

@@ -14,17 +14,17 @@ use symbolon_core::replica::{
 };
 use symbolon_core::request::{Receipt, Unavailable};
 use symbolon_server_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
-use symbolon_server_base::runtime::handle::{Input, ReplicaAnswer, SharedState};
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::handle::{DriverInput, ReplicaResponse, SharedState};
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{Instrument, Span};
 
 /// The maximum number of inputs handled in one batch, so that their writes share a transaction.
-const BATCH: usize = 64;
+const MAX_BATCH_INPUTS: usize = 64;
 /// The maximum number of pending disk writes. Beyond this limit the driver accepts no input.
 const MAX_OPEN_WRITES: u64 = 1024;
-/// The most callers and peers that may wait for an answer. Further ones are refused as busy.
+/// The maximum number of callers and peers that may wait for a response. Further ones are rejected as busy.
 const MAX_OPEN_CALLS: usize = 16_384;
 
 /// The last writes may take this long when the node stops.
@@ -51,14 +51,14 @@ pub struct Driver {
     ports: Ports,
     shared: Arc<SharedState>,
     completions: (mpsc::UnboundedSender<Completion>, mpsc::UnboundedReceiver<Completion>),
-    waiters: BTreeMap<CallId, Waiter>,
+    waiters: BTreeMap<CallId, ResponseChannel>,
     last_call: u64,
     submitted: WriteId,
     durable: WriteId,
     scrub_interval: Duration,
     end: Option<ExitReason>,
     /// Inputs that arrived while no replica was running, and that no caller waits for.
-    deferred: Vec<Input>,
+    deferred: Vec<DriverInput>,
     /// Inputs that were queued while no replica was running.
     missed: usize,
 }
@@ -66,9 +66,9 @@ pub struct Driver {
 /// The result of a background task, and the span in which the replica handles it.
 type Completion = (Event, Span);
 
-enum Waiter {
+enum ResponseChannel {
     Peer(oneshot::Sender<Result<Vec<u8>, Reject>>),
-    Caller(oneshot::Sender<ReplicaAnswer>),
+    Caller(oneshot::Sender<ReplicaResponse>),
     Report(oneshot::Sender<Box<Stats>>),
 }
 
@@ -102,7 +102,7 @@ impl Driver {
 
     /// Prepares the driver to run after a replica restart. It handles the `deferred` inputs first. The first `missed`
     /// inputs in the queue also predate the restart, and callers that wait for one of them get an error.
-    pub fn after_fault(self, deferred: Vec<Input>, missed: usize) -> Driver {
+    pub fn after_fault(self, deferred: Vec<DriverInput>, missed: usize) -> Driver {
         Driver { deferred, missed, ..self }
     }
 
@@ -111,14 +111,14 @@ impl Driver {
     pub async fn run(
         mut self,
         first: Effects,
-        inputs: &mut mpsc::Receiver<Input>,
+        inputs: &mut mpsc::Receiver<DriverInput>,
         stop: &mut watch::Receiver<bool>,
     ) -> ExitReason {
         self.apply_effects(first);
         let missed = std::mem::take(&mut self.missed);
-        std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit(input));
+        std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit_input(input));
         self.missed = missed;
-        let mut batch = Vec::with_capacity(BATCH);
+        let mut batch = Vec::with_capacity(MAX_BATCH_INPUTS);
         let mut scrub = tokio::time::interval(self.scrub_interval);
         // An interval's first tick is immediate. Resetting it avoids a scrub at every start.
         scrub.reset();
@@ -128,21 +128,21 @@ impl Driver {
             let accepts_input = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
             tokio::select! {
                 biased;
-                () = stopped(stop) => self.end = Some(ExitReason::Stopped),
-                Some(report) = self.reports.recv() => self.report(report),
-                Some((event, span)) = self.completions.1.recv() => span.in_scope(|| self.step(event)),
+                () = wait_for_stop(stop) => self.end = Some(ExitReason::Stopped),
+                Some(report) = self.reports.recv() => self.handle_store_report(report),
+                Some((event, span)) = self.completions.1.recv() => span.in_scope(|| self.handle_event(event)),
                 _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
-                () = tokio::time::sleep(wait) => self.step(Event::Tick),
-                count = inputs.recv_many(&mut batch, BATCH), if accepts_input => match count {
+                () = tokio::time::sleep(wait) => self.handle_event(Event::Tick),
+                count = inputs.recv_many(&mut batch, MAX_BATCH_INPUTS), if accepts_input => match count {
                     0 => self.end = Some(ExitReason::Stopped),
-                    _ => batch.drain(..).for_each(|input| self.admit(input)),
+                    _ => batch.drain(..).for_each(|input| self.admit_input(input)),
                 },
             }
         }
-        self.finish().await
+        self.shut_down().await
     }
 
-    async fn finish(mut self) -> ExitReason {
+    async fn shut_down(mut self) -> ExitReason {
         if tokio::time::timeout(CLOSE_TIMEOUT, self.store.close()).await.is_err() {
             tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
         }
@@ -162,7 +162,7 @@ impl Driver {
         self.end.unwrap_or(ExitReason::Stopped)
     }
 
-    fn report(&mut self, report: StoreReport) {
+    fn handle_store_report(&mut self, report: StoreReport) {
         let event = match report {
             StoreReport::Written(id) => {
                 self.durable = id;
@@ -175,10 +175,10 @@ impl Driver {
             }
             StoreReport::Scrubbed { sound } => Event::Scrubbed { sound },
         };
-        self.step(event);
+        self.handle_event(event);
     }
 
-    fn admit(&mut self, input: Input) {
+    fn admit_input(&mut self, input: DriverInput) {
         let is_missed = self.missed > 0;
         self.missed = self.missed.saturating_sub(1);
         if is_missed && input.is_awaited() {
@@ -188,38 +188,38 @@ impl Driver {
         self.last_call += 1;
         let call = CallId(self.last_call);
         match input {
-            Input::Ask { answer, .. } if full => {
-                answer_caller(Some(Waiter::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
+            DriverInput::Ask { answer, .. } if full => {
+                answer_caller(Some(ResponseChannel::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
             }
             // Dropping the reply channel signals overload to the sender.
-            Input::Frame { .. } | Input::Report { .. } if full => {}
-            Input::Ask { actor, question, concern, answer } => {
-                self.waiters.insert(call, Waiter::Caller(answer));
-                self.step(Event::Ask { call, actor, question, concern });
+            DriverInput::Frame { .. } | DriverInput::Report { .. } if full => {}
+            DriverInput::Ask { actor, question, concern, answer } => {
+                self.waiters.insert(call, ResponseChannel::Caller(answer));
+                self.handle_event(Event::Ask { call, actor, question, concern });
             }
-            Input::Report { answer } => {
-                self.waiters.insert(call, Waiter::Report(answer));
-                self.step(Event::Report { call });
+            DriverInput::Report { answer } => {
+                self.waiters.insert(call, ResponseChannel::Report(answer));
+                self.handle_event(Event::Report { call });
             }
-            Input::Watched => self.step(Event::Watched),
-            Input::AcceptClock => self.step(Event::AcceptClock),
-            Input::Note(row) => self.store.note(row),
-            Input::Noted { answer } => {
+            DriverInput::Watched => self.handle_event(Event::Watched),
+            DriverInput::AcceptClock => self.handle_event(Event::AcceptClock),
+            DriverInput::Note(row) => self.store.note(row),
+            DriverInput::Noted { answer } => {
                 let flushed = self.store.noted();
                 task::spawn(async move {
                     flushed.await;
                     answer.send(()).ok();
                 });
             }
-            Input::Reconfigure(config) => self.step(Event::Reconfigure(config)),
-            Input::Frame { bytes, reply } => {
-                self.waiters.insert(call, Waiter::Peer(reply));
-                self.step(Event::Frame { call, bytes });
+            DriverInput::Reconfigure(config) => self.handle_event(Event::Reconfigure(config)),
+            DriverInput::Frame { bytes, reply } => {
+                self.waiters.insert(call, ResponseChannel::Peer(reply));
+                self.handle_event(Event::Frame { call, bytes });
             }
         }
     }
 
-    fn step(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let effects = self.replica.handle(self.ports.clock.now(), event);
         self.apply_effects(effects);
     }
@@ -243,7 +243,7 @@ impl Driver {
                     answer_caller(self.waiters.remove(&call), (answer, receipt))
                 }
                 Effect::Report { call, stats } => {
-                    if let Some(Waiter::Report(to)) = self.waiters.remove(&call) {
+                    if let Some(ResponseChannel::Report(to)) = self.waiters.remove(&call) {
                         to.send(stats).ok();
                     }
                 }
@@ -253,7 +253,7 @@ impl Driver {
                         done.send((Event::Worked { call, outcome: work.await }, Span::none())).ok();
                     });
                 }
-                Effect::Note(fact) => self.note(&fact),
+                Effect::Note(fact) => self.record_fact(&fact),
             }
         }
         self.shared.set_load(self.waiters.len(), self.submitted.0.saturating_sub(self.durable.0));
@@ -283,8 +283,8 @@ impl Driver {
         });
     }
 
-    fn note(&mut self, fact: &Fact) {
-        self.shared.facts.note(fact);
+    fn record_fact(&mut self, fact: &Fact) {
+        self.shared.facts.log_event(fact);
         self.ports.observer.noted(fact);
         match fact {
             Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
@@ -295,14 +295,14 @@ impl Driver {
     }
 }
 
-fn answer_caller(waiter: Option<Waiter>, answered: ReplicaAnswer) {
-    if let Some(Waiter::Caller(to)) = waiter {
+fn answer_caller(waiter: Option<ResponseChannel>, answered: ReplicaResponse) {
+    if let Some(ResponseChannel::Caller(to)) = waiter {
         to.send(answered).ok();
     }
 }
 
-fn reply_to_peer(waiter: Option<Waiter>, outcome: Result<Vec<u8>, Reject>) {
-    if let Some(Waiter::Peer(to)) = waiter {
+fn reply_to_peer(waiter: Option<ResponseChannel>, outcome: Result<Vec<u8>, Reject>) {
+    if let Some(ResponseChannel::Peer(to)) = waiter {
         to.send(outcome).ok();
     }
 }

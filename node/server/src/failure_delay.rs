@@ -23,21 +23,21 @@ const MAX_DELAY: Duration = Duration::from_secs(5);
 /// While this many failures are delayed, further checks are refused, because each occupies a place in the replica.
 const MAX_DELAYED: usize = 256;
 /// The password with which hashes are measured.
-const SAMPLE: &str = "a wrong password";
+const SAMPLE_PASSWORD: &str = "a wrong password";
 
 /// A pool whose failed password checks all take as long as the slowest one could.
-pub(super) struct FailureDelay(Arc<Shared>);
+pub(super) struct FailureDelay(Arc<DelayState>);
 
-struct Shared {
+struct DelayState {
     pool: Arc<dyn BlockingPool>,
     handle: Handle,
     clock: Arc<dyn Clock>,
     delayed: Semaphore,
-    costs: Mutex<Costs>,
+    costs: Mutex<HashCosts>,
 }
 
 #[derive(Default)]
-struct Costs {
+struct HashCosts {
     scanned: Option<Tick>,
     slowest: SlowestHashes,
     /// The time of one check on this machine, by hash.
@@ -47,7 +47,7 @@ struct Costs {
 impl FailureDelay {
     /// Wraps the pool of these ports.
     pub(super) fn install(ports: &mut Ports, handle: &Handle) {
-        ports.blocking_pool = Arc::new(FailureDelay(Arc::new(Shared {
+        ports.blocking_pool = Arc::new(FailureDelay(Arc::new(DelayState {
             pool: ports.blocking_pool.clone(),
             handle: handle.clone(),
             clock: ports.clock.clone(),
@@ -68,7 +68,7 @@ impl BlockingPool for FailureDelay {
         Box::pin(async move {
             let worked = check.await;
             if matches!(worked, Some(WorkResult::Verified { matches: false, .. })) {
-                shared.delay(&password, started).await;
+                shared.delay_failure(&password, started).await;
             }
             worked
         })
@@ -76,7 +76,7 @@ impl BlockingPool for FailureDelay {
 
     fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> BoxFuture<()> {
         let shared = self.0.clone();
-        Box::pin(async move { shared.delay(&password, started_micros).await })
+        Box::pin(async move { shared.delay_failure(&password, started_micros).await })
     }
 
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
@@ -88,13 +88,13 @@ impl BlockingPool for FailureDelay {
     }
 }
 
-impl Shared {
-    async fn delay(&self, password: &str, started_micros: u64) {
+impl DelayState {
+    async fn delay_failure(&self, password: &str, started_micros: u64) {
         if !self.has_imported_passwords() {
             return;
         }
         let _place = self.delayed.try_acquire();
-        let rest = self.slowest_check(password).await.saturating_sub(self.since(started_micros));
+        let rest = self.slowest_check(password).await.saturating_sub(self.elapsed_since(started_micros));
         if !rest.is_zero() {
             tokio::time::sleep(rest).await;
         }
@@ -104,22 +104,25 @@ impl Shared {
         self.handle.view().ids(ImportedPassword::COLLECTION, "").next().is_some()
     }
 
-    fn since(&self, micros: u64) -> Duration {
+    fn elapsed_since(&self, micros: u64) -> Duration {
         Duration::from_micros(self.clock.micros().saturating_sub(micros))
     }
 
     /// The time in which this password can be checked against any hash in use, with a margin of a quarter.
     async fn slowest_check(&self, password: &str) -> Duration {
         let mut costs = self.costs.lock().await;
-        self.refresh(&mut costs).await;
-        let Costs { slowest, measured, .. } = &mut *costs;
+        self.refresh_costs(&mut costs).await;
+        let HashCosts { slowest, measured, .. } = &mut *costs;
         let mut longest = Duration::ZERO;
         for hash in slowest.hashes() {
             if !measured.contains_key(hash.text()) {
-                let work = Work::VerifyPassword { password: SAMPLE.to_owned().into(), hash: hash.text().to_owned() };
+                let work = Work::VerifyPassword {
+                    password: SAMPLE_PASSWORD.to_owned().into(),
+                    hash: hash.text().to_owned(),
+                };
                 let started = self.clock.micros();
                 if self.pool.work(work).await.is_some() {
-                    measured.insert(hash.text().to_owned(), self.since(started));
+                    measured.insert(hash.text().to_owned(), self.elapsed_since(started));
                 }
             }
             let once = measured.get(hash.text()).copied().unwrap_or(MAX_DELAY);
@@ -129,21 +132,21 @@ impl Shared {
     }
 
     /// Brings the slowest hashes up to date, on another thread because a large import takes a while to read.
-    async fn refresh(&self, costs: &mut Costs) {
+    async fn refresh_costs(&self, costs: &mut HashCosts) {
         let (view, now) = (self.handle.view(), self.clock.now().tick);
         let is_recent = costs.scanned.is_some_and(|scanned| now.since(scanned) < RESCAN_AFTER);
         let (mut slowest, (sender, receiver)) = (costs.slowest.clone(), oneshot::channel());
         self.pool.run(Box::new(move || {
             match is_recent {
                 true => slowest.update(&view),
-                false => slowest = SlowestHashes::of(&view),
+                false => slowest = SlowestHashes::from_view(&view),
             }
             drop(sender.send(slowest));
         }));
         let Ok(slowest) = receiver.await else { return };
         match is_recent {
             true => costs.slowest = slowest,
-            false => *costs = Costs { scanned: Some(now), slowest, measured: BTreeMap::new() },
+            false => *costs = HashCosts { scanned: Some(now), slowest, measured: BTreeMap::new() },
         }
     }
 }

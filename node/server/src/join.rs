@@ -1,5 +1,6 @@
-//! A new node joins: it presents its invitation, or its host's Kerberos ticket, to a member, and learns who the others
-//! are. Joining happens before the node serves for the first time, and leaves two files beside its identity.
+//! Joins a new node to a cluster. The node presents its invitation, or its host's Kerberos ticket, to a member, and
+//! receives the member list. This happens before the node first serves requests, and writes two files next to its
+//! identity.
 
 use std::fs;
 use std::io;
@@ -18,7 +19,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{
     Crypto, PublicPoint, Signature, ml_kem_from_spki_der, node_id, p256_from_spki_der, spki_der_ml_kem, spki_der_p256,
 };
-use symbolon_core::link::{Mode, RequestTarget, Secrets, UNKNOWN_RECIPIENT};
+use symbolon_core::link::{RequestTarget, SecretMode, Secrets, UNKNOWN_RECIPIENT};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Roster, Statement};
 use symbolon_core::wire::row;
@@ -34,7 +35,7 @@ use symbolon_server_base::crypto::secret_text::{self, SecretFileError};
 use symbolon_server_base::crypto::{identity, provider as crypto};
 use symbolon_server_base::directory;
 use symbolon_server_base::formats::urls::with_default_scheme;
-use symbolon_server_base::net::client::{Client, NodeResponse, Trust};
+use symbolon_server_base::net::client::{Client, NodeResponse, ServerTrust};
 use symbolon_server_base::pki::tls::ExpectedCertificate;
 use symbolon_server_base::ports::{BoxFuture, Clock as _, Ticket, TicketReply};
 use symbolon_server_base::runtime::clock::SystemClock;
@@ -63,21 +64,21 @@ const MAX_INVITATION_BYTES: u64 = 4096;
 /// # Errors
 /// A message: what is wrong with the invitation, the ticket, the answer or the configuration.
 pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
-    let mut newcomer = newcomer(settings)?;
-    newcomer.certificate_files = CertificateFiles::of(settings);
+    let mut newcomer = joining_node(settings)?;
+    newcomer.certificate_files = CertificateFiles::from_settings(settings);
     let string = string.trim();
     let welcome = match (string.strip_prefix(KERBEROS_PREFIX), string.strip_prefix(KUBERNETES_PREFIX)) {
         (Some(member), _) => newcomer.present_ticket(&with_default_scheme(member)).await?,
         (_, Some(members)) => {
             let invitation =
-                newcomer.ask_for_invitation(&with_default_scheme(members), &settings.kubernetes_token_file).await?;
-            newcomer.show_invitation(&invitation).await?
+                newcomer.request_invitation(&with_default_scheme(members), &settings.kubernetes_token_file).await?;
+            newcomer.present_invitation(&invitation).await?
         }
-        _ => newcomer.show_invitation(string).await?,
+        _ => newcomer.present_invitation(string).await?,
     };
     welcome.save(settings).map_err(|e| format!("{}: {e}", settings.cluster_file().display()))?;
     install_certificate(settings, welcome.certificate.as_ref());
-    match welcome.acme.map_or(Ok(false), |section| section.adopt(settings)) {
+    match welcome.acme.map_or(Ok(false), |section| section.merge_into_config(settings)) {
         Ok(true) => tracing::info!(file = %settings.file.display(), "added the cluster's ACME options"),
         Ok(false) => {}
         Err(problem) => tracing::warn!(
@@ -93,24 +94,33 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
 /// # Errors
 /// A message: the token or the link secret is missing or rejected, or the member cannot invite nodes yet.
 pub async fn request_pod_invitation(settings: &Settings, origin: &str) -> Result<Zeroizing<String>, String> {
-    newcomer(settings)?.ask_for_invitation(origin, &settings.kubernetes_token_file).await
+    joining_node(settings)?.request_invitation(origin, &settings.kubernetes_token_file).await
 }
 
 /// The node with these settings, on the real network.
-fn newcomer(settings: &Settings) -> Result<JoiningNode<'_>, String> {
+fn joining_node(settings: &Settings) -> Result<JoiningNode<'_>, String> {
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
     let keys = keys.map_err(|e| e.to_string())?;
-    let secrets = settings.link.secrets().map_err(|e| e.to_string())?;
-    let transport: Transport = Box::new(|origin, request| {
-        Box::pin(async move { Client::trusting(Trust::Anybody, None)?.exchange(&origin, request).await })
+    let secrets = settings.link.load_secrets().map_err(|e| e.to_string())?;
+    let transport: JoinTransport = Box::new(|origin, request| {
+        Box::pin(async move { Client::with_trust(ServerTrust::Anybody, None)?.exchange(&origin, request).await })
     });
-    Ok(JoiningNode::new(keys, &settings.address, cluster_of(settings), secrets, crypto::production(), transport))
+    Ok(JoiningNode::new(
+        keys,
+        &settings.address,
+        cluster_name_and_issuer(settings),
+        secrets,
+        crypto::production(),
+        transport,
+    ))
 }
 
 /// Installs the certificate that a member signed, so that clients that trust the other nodes trust this one, too. If
 /// none was issued, the node keeps its present certificate.
 fn install_certificate(settings: &Settings, issued: Option<&IssuedCertificate>) {
-    let Some(ca_files) = CertificateFiles::of(settings).filter(|ca_files| ca_files.join_request().is_some()) else {
+    let Some(ca_files) =
+        CertificateFiles::from_settings(settings).filter(|ca_files| ca_files.join_request().is_some())
+    else {
         return;
     };
     let Some(issued) = issued else {
@@ -119,7 +129,7 @@ fn install_certificate(settings: &Settings, issued: Option<&IssuedCertificate>) 
     };
     let now = SystemClock::default().now().wall;
     match ca_files
-        .install(issued, &ExpectedCertificate::of(settings), now)
+        .install(issued, &ExpectedCertificate::from_settings(settings), now)
         .and_then(|()| ca_files.adopt_ca(&issued.authority))
     {
         Ok(()) => {
@@ -161,12 +171,12 @@ fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// The name and the issuer of the cluster that a node is configured for.
-fn cluster_of(settings: &Settings) -> (&str, &str) {
+fn cluster_name_and_issuer(settings: &Settings) -> (&str, &str) {
     (&settings.cluster_name, &settings.issuer)
 }
 
 /// Sends a request to the member at an origin, and returns its response or an error message.
-pub type Transport =
+pub type JoinTransport =
     Box<dyn Fn(String, Request<Full<Bytes>>) -> BoxFuture<Result<Response<Bytes>, String>> + Send + Sync>;
 
 /// This node, as it introduces itself to the cluster that it joins.
@@ -178,7 +188,7 @@ pub struct JoiningNode<'a> {
     secrets: Secrets,
     certificate_files: Option<CertificateFiles>,
     crypto: Crypto,
-    transport: Transport,
+    transport: JoinTransport,
     join_message: Vec<u8>,
 }
 
@@ -190,7 +200,7 @@ impl<'a> JoiningNode<'a> {
         cluster: (&'a str, &'a str),
         secrets: Secrets,
         crypto: Crypto,
-        transport: Transport,
+        transport: JoinTransport,
     ) -> JoiningNode<'a> {
         let info = PeerInfo {
             node: keys.node(),
@@ -225,7 +235,7 @@ impl<'a> JoiningNode<'a> {
             "address": self.info.address,
             "cluster": self.info.terms.cluster,
             "issuer": self.info.terms.issuer,
-            "requires_secret": self.secrets.mode() == Mode::Required,
+            "requires_secret": self.secrets.mode() == SecretMode::Required,
             "certificate": self.certificate_request(),
         })
     }
@@ -244,7 +254,7 @@ impl<'a> JoiningNode<'a> {
     ///
     /// # Errors
     /// A message: the invitation is malformed or refused, or the response is not authentic.
-    pub async fn show_invitation(&self, string: &str) -> Result<JoinResponse, String> {
+    pub async fn present_invitation(&self, string: &str) -> Result<JoinResponse, String> {
         let (origin, invitation) =
             read(string).ok_or("the invitation is invalid: create one with `symbolon node invite`")?;
         let key = invitation.key(&self.crypto);
@@ -264,7 +274,7 @@ impl<'a> JoiningNode<'a> {
 
     /// Exchanges the pod's service account token for an invitation. The member also requires the link secret, so the token alone is worth nothing
     /// to an eavesdropper or an impostor.
-    async fn ask_for_invitation(&self, origin: &str, token_file: &Path) -> Result<Zeroizing<String>, String> {
+    async fn request_invitation(&self, origin: &str, token_file: &Path) -> Result<Zeroizing<String>, String> {
         let endpoint = RequestTarget { to: UNKNOWN_RECIPIENT, path: POD_PATH };
         if self.secrets.sign_request(endpoint, b"").is_none() {
             return Err("joining as a pod requires the same link secret on all nodes: set link.secret_file".into());
@@ -296,7 +306,7 @@ impl<'a> JoiningNode<'a> {
         check(TicketReply { answer: &presented.ok_or_else(unparsable)?, text: &text, signature: &signature })
             .map_err(failed)?;
         let welcome = JoinResponse::parse(payload, self.cluster).and_then(|welcome| {
-            welcome.check(&self.keys, &self.crypto)?;
+            welcome.verify_membership(&self.keys, &self.crypto)?;
             Ok(welcome)
         });
         welcome.map_err(|problem| format!("{origin}: {problem}"))
@@ -321,9 +331,9 @@ impl<'a> JoiningNode<'a> {
         }
         let response =
             (self.transport)(origin.to_owned(), request.body(body.into()).map_err(|e| e.to_string())?).await?;
-        let answer = NodeResponse::of(&response).success(origin)?;
+        let answer = NodeResponse::from_http(&response).require_success(origin)?;
         let presented = response.headers().get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
-        match proof.map_or(Ok(()), |proof| proof.check(presented.as_deref(), response.body())) {
+        match proof.map_or(Ok(()), |proof| proof.verify_response(presented.as_deref(), response.body())) {
             Ok(()) => Ok((response.into_parts().0.headers, answer.body)),
             Err(status) => Err(format!(
                 "{origin}: {status}: the response was not authenticated with the secret in link.secret_file"
@@ -344,7 +354,7 @@ pub fn read(string: &str) -> Option<(String, Invitation)> {
 }
 
 /// The origin of the member that this invitation names; `None` if the string is not an invitation.
-pub fn member(string: &str) -> Option<String> {
+pub fn inviter_origin(string: &str) -> Option<String> {
     let string = string.trim();
     match string.strip_prefix(KERBEROS_PREFIX).or_else(|| string.strip_prefix(KUBERNETES_PREFIX)) {
         Some(member) => Some(with_default_scheme(member)),
@@ -359,14 +369,14 @@ pub fn is_for_pods(string: &str) -> bool {
 
 /// The signed text in a member's answer, and its signature.
 fn signed_text(answer: &Value) -> Option<(&str, Vec<u8>)> {
-    Some((answer["welcome"].as_str()?, decoded(&answer["signature"])?))
+    Some((answer["welcome"].as_str()?, decode_base64(&answer["signature"])?))
 }
 
 fn encode(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-fn decoded(text: &Value) -> Option<Vec<u8>> {
+fn decode_base64(text: &Value) -> Option<Vec<u8>> {
     URL_SAFE_NO_PAD.decode(text.as_str()?).ok()
 }
 
@@ -403,7 +413,7 @@ impl JoinResponse {
         invitation: &Invitation,
         keys: &IdentityKeys,
     ) -> Result<JoinResponse, String> {
-        JoinResponse::verify(answer, cluster_of(settings), invitation, keys, &crypto::production())
+        JoinResponse::verify(answer, cluster_name_and_issuer(settings), invitation, keys, &crypto::production())
     }
 
     fn verify(
@@ -417,7 +427,7 @@ impl JoinResponse {
         let signature = signature.try_into().map_err(|_| UNPARSABLE)?;
         let welcome = JoinResponse::parse(payload, cluster)?;
         welcome.verify_inviter(invitation, keys.node(), payload, &signature, crypto)?;
-        welcome.check(keys, crypto)?;
+        welcome.verify_membership(keys, crypto)?;
         Ok(welcome)
     }
 
@@ -430,12 +440,13 @@ impl JoinResponse {
     }
 
     fn read(answer: &Value) -> Option<JoinResponse> {
-        let key: PublicPoint = decoded(&answer["cluster_key"])?.try_into().ok()?;
+        let key: PublicPoint = decode_base64(&answer["cluster_key"])?.try_into().ok()?;
         let statements = answer["statements"].as_array()?.iter();
-        let statements = statements.map(|text| Statement::from_bytes(&decoded(text)?)).collect::<Option<_>>()?;
+        let statements =
+            statements.map(|text| Statement::from_bytes(&decode_base64(text)?)).collect::<Option<_>>()?;
         let peer = |peer: &Value| {
-            let gossip_key = p256_from_spki_der(&decoded(&peer["gossip_signing_pub_key_der"])?)?;
-            let kem_key = Box::new(ml_kem_from_spki_der(&decoded(&peer["kem_public_key_der"])?)?);
+            let gossip_key = p256_from_spki_der(&decode_base64(&peer["gossip_signing_pub_key_der"])?)?;
+            let kem_key = Box::new(ml_kem_from_spki_der(&decode_base64(&peer["kem_public_key_der"])?)?);
             let node = NodeId(node_id(&gossip_key));
             Some(PinnedPeer::new(node, gossip_key, kem_key, peer["address"].as_str()?))
         };
@@ -471,9 +482,9 @@ impl JoinResponse {
 
     /// Checks that this node, and all peers that the answer names, are members according to the answer's signed
     /// statements.
-    fn check(&self, keys: &IdentityKeys, crypto: &Crypto) -> Result<(), &'static str> {
+    fn verify_membership(&self, keys: &IdentityKeys, crypto: &Crypto) -> Result<(), &'static str> {
         let ClusterFile { key, statements } = &self.file;
-        let roster = Roster::of(*key, statements, crypto);
+        let roster = Roster::from_statements(*key, statements, crypto);
         match roster.is_member(keys.node()) && self.peers.iter().all(|peer| roster.is_member(peer.node)) {
             true => Ok(()),
             false => {
@@ -484,7 +495,7 @@ impl JoinResponse {
 
     /// Writes the peers first, because the node counts as a member as soon as the cluster file exists.
     fn save(&self, settings: &Settings) -> io::Result<()> {
-        let rows = self.peers.iter().map(|peer| (peer.node.0.to_vec(), row::pinned(peer)));
+        let rows = self.peers.iter().map(|peer| (peer.node.0.to_vec(), row::encode_pinned(peer)));
         write_peers(&settings.peers_file(), rows)?;
         let path = settings.cluster_file();
         // `init` may have left a cluster file for a node that begins a cluster of its own.
@@ -496,6 +507,6 @@ impl JoinResponse {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    JoinResponse as Welcome, JoiningNode as Newcomer, remove_invitation as forget_invitation,
-    stored_invitation as kept_invitation,
+    JoinResponse as Welcome, JoinTransport as Transport, JoiningNode as Newcomer, inviter_origin as member,
+    remove_invitation as forget_invitation, stored_invitation as kept_invitation,
 };

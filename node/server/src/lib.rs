@@ -5,6 +5,7 @@
 #![allow(missing_docs)]
 
 pub mod blocking_pool;
+#[rustfmt::skip]
 mod compat;
 pub mod driver;
 mod failure_delay;

@@ -27,7 +27,7 @@ impl ServiceManager {
     ///
     /// # Errors
     /// The address is invalid, or no socket can be opened.
-    pub fn at(address: Option<&str>) -> io::Result<ServiceManager> {
+    pub fn from_address(address: Option<&str>) -> io::Result<ServiceManager> {
         let Some(address) = address else { return Ok(ServiceManager(None)) };
         let to = match address.strip_prefix('@') {
             Some(name) => UnixAddr::from_abstract_name(name)?,
@@ -40,28 +40,28 @@ impl ServiceManager {
     }
 
     /// Notifies systemd that the process is serving the setup page of a new node.
-    pub fn waiting(&self) {
+    pub fn notify_awaiting_setup(&self) {
         self.notify("READY=1\nSTATUS=not set up yet: open the link that `symbolon setup` prints");
     }
 
     /// Notifies systemd that the node is serving requests.
-    pub fn ready(&self) {
+    pub fn notify_ready(&self) {
         self.notify("READY=1");
     }
 
-    /// Notifies systemd that the node is reloading its configuration, until [`ServiceManager::ready`] is called.
-    pub fn reloading(&self) {
+    /// Notifies systemd that the node is reloading its configuration, until [`ServiceManager::notify_ready`] is called.
+    pub fn notify_reloading(&self) {
         let now = clock_gettime(ClockId::Monotonic);
         self.notify(&format!("RELOADING=1\nMONOTONIC_USEC={}", now.tv_sec * 1_000_000 + now.tv_nsec / 1000));
     }
 
     /// Notifies systemd that the node will stop within about this time.
-    pub fn stopping(&self, within: Duration) {
+    pub fn notify_stopping(&self, within: Duration) {
         self.notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + STOP_MARGIN).as_micros()));
     }
 
     /// Sends systemd a one-line status of the node whenever the status changes. `systemctl status` shows the line.
-    pub async fn follow(self, handle: Handle) {
+    pub async fn report_status_changes(self, handle: Handle) {
         let mut last_sent = String::new();
         while self.0.is_some() {
             let line = status_line(&handle);
@@ -88,7 +88,7 @@ fn status_line(handle: &Handle) -> String {
         let words = found.iter().map(|(name, detail)| format!("{name} ({detail})"));
         words.collect::<Vec<_>>().join("; ").replace('\n', " ")
     };
-    let mut line = match handle.reasons() {
+    let mut line = match handle.not_ready_reasons() {
         reasons if reasons.is_empty() => "ready".to_owned(),
         reasons => format!("not ready: {}", list(&reasons)),
     };
@@ -103,7 +103,7 @@ fn status_line(handle: &Handle) -> String {
 ///
 /// # Errors
 /// A message: there are several sockets, or the socket is not a TCP socket.
-pub fn socket() -> Result<Option<TcpListener>, String> {
+pub fn take_activated_socket() -> Result<Option<TcpListener>, String> {
     let mut inherited = ListenFd::from_env();
     if inherited.len() > 1 {
         return Err(format!(
@@ -125,4 +125,4 @@ pub fn reaches_socket(listen: SocketAddr, socket: SocketAddr) -> bool {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ServiceManager as Manager, reaches_socket as leads_to};
+pub use self::{ServiceManager as Manager, reaches_socket as leads_to, take_activated_socket as socket};

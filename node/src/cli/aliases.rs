@@ -3,7 +3,7 @@
 use clap::Command;
 
 /// Adds aliases to the subcommands of a group such as `user`.
-pub(super) fn add(group: Command) -> Command {
+pub(super) fn add_aliases(group: Command) -> Command {
     let noun = group.get_name().to_owned();
     group.mut_subcommands(|verb| {
         let aliases = aliases(&noun, verb.get_name());

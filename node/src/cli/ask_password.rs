@@ -1,4 +1,4 @@
-//! Asks for a password: at a terminal without showing it, otherwise by reading a line of standard input.
+//! Reads a password: from a terminal without echoing it, or otherwise as a line of standard input.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
@@ -9,10 +9,10 @@ use zeroize::Zeroizing;
 use super::Failure;
 
 /// Reads one line of standard input. The prompt is shown at a terminal only.
-pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
+pub(super) fn prompt_for_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |e: io::Error| Failure::Failed(format!("standard input: {e}"));
     let stdin = io::stdin();
-    let echo_guard = if stdin.is_terminal() { Some(EchoGuard::begin().map_err(failed)?) } else { None };
+    let echo_guard = if stdin.is_terminal() { Some(EchoGuard::disable_echo().map_err(failed)?) } else { None };
     if echo_guard.is_some() {
         // If standard error is closed, the prompt is lost, but the password can still be entered.
         write!(io::stderr(), "{prompt}: ").unwrap_or_default();
@@ -27,8 +27,8 @@ pub(super) fn ask_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
 }
 
 /// Reads a new password. At a terminal it must be entered twice, so that a typo does not lock the user out.
-pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
-    let first = ask_password(prompt)?;
+pub(super) fn prompt_for_new_password(prompt: &str) -> Result<Zeroizing<String>, Failure> {
+    let first = prompt_for_password(prompt)?;
     if first.is_empty() {
         return Err(Failure::Failed(
             "the password is empty: type one, or pipe it to standard input; nothing was changed".into(),
@@ -36,10 +36,10 @@ pub(super) fn ask_new_password(prompt: &str) -> Result<Zeroizing<String>, Failur
     }
     // Other kinds of spaces count as ordinary ones when a password is hashed.
     let form = symbolon_core::state::name::normalize_password(&first);
-    if let Some(suspect) = SuspiciousChar::hidden(&form, &form) {
+    if let Some(suspect) = SuspiciousChar::find_invisible(&form, &form) {
         eprintln!("symbolon: warning: the password contains {suspect}");
     }
-    if io::stdin().is_terminal() && first != ask_password("Repeat password")? {
+    if io::stdin().is_terminal() && first != prompt_for_password("Repeat password")? {
         return Err(Failure::Usage("the passwords do not match; nothing was changed".into()));
     }
     Ok(first)
@@ -52,7 +52,7 @@ struct EchoGuard {
 }
 
 impl EchoGuard {
-    fn begin() -> io::Result<EchoGuard> {
+    fn disable_echo() -> io::Result<EchoGuard> {
         let before = tcgetattr(io::stdin())?;
         let mut no_echo = before.clone();
         no_echo.local_modes.remove(LocalModes::ECHO);

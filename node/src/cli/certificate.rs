@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
-use super::{Failure, live, print, settings};
-use symbolon_server::crypto::identity::{write_new, write_over};
+use super::{Failure, live, load_settings, print};
+use symbolon_server::crypto::identity::{write_atomically, write_new};
 use symbolon_server::date::date_time;
-use symbolon_server::pki::authority::{self, CERTIFICATE, CertificateAuthority, KEY};
+use symbolon_server::pki::authority::{self, CA_CERT_FILE, CA_KEY_FILE, CertificateAuthority};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
@@ -56,15 +56,15 @@ pub(super) enum CertificateCommand {
 pub(super) fn run(command: CertificateCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     match command {
         CertificateCommand::Authority { dir, renew: false } => create_ca(&dir),
-        CertificateCommand::Authority { dir, renew: true } => renew(&dir),
+        CertificateCommand::Authority { dir, renew: true } => renew_ca(&dir),
         CertificateCommand::Issue { ca, days, host, new_key } => {
             let ca = CertificateAuthority::read(&ca).map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
-            issue(&globals.config_path()?, &ca, DAY * days as u32, host, new_key)
+            issue_certificate(&globals.config_path()?, &ca, DAY * days as u32, host, new_key)
         }
     }
 }
 
-fn failed(path: &Path) -> impl Fn(std::io::Error) -> Failure {
+fn io_failure(path: &Path) -> impl Fn(std::io::Error) -> Failure {
     move |e| Failure::Failed(format!("{}: {e}", path.display()))
 }
 
@@ -75,26 +75,28 @@ fn generation_error(e: rcgen::Error) -> Failure {
 /// Creates a CA. The key is written first, which fails if a key exists, so nothing is overwritten.
 fn create_ca(dir: &Path) -> Result<(), Failure> {
     let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(generation_error)?;
-    fs::create_dir_all(dir).map_err(failed(dir))?;
-    for (name, text, mode) in [(KEY, &*ca.key(), 0o600), (CERTIFICATE, &ca.certificate, 0o644)] {
+    fs::create_dir_all(dir).map_err(io_failure(dir))?;
+    for (name, text, mode) in [(CA_KEY_FILE, &*ca.key(), 0o600), (CA_CERT_FILE, &ca.certificate, 0o644)] {
         let path = dir.join(name);
-        write_new(&path, text.as_bytes(), mode).map_err(failed(&path))?;
+        write_new(&path, text.as_bytes(), mode).map_err(io_failure(&path))?;
     }
     print(&format!(
-        "Created a CA in {0}. Configure clients to trust {0}/{CERTIFICATE}.\n\
+        "Created a CA in {0}. Configure clients to trust {0}/{CA_CERT_FILE}.\n\
          Next, for each node: symbolon certificate issue --ca {0} --config FILE\n",
         dir.display()
     ))
 }
 
-fn renew(dir: &Path) -> Result<(), Failure> {
-    let path = dir.join(CERTIFICATE);
+fn renew_ca(dir: &Path) -> Result<(), Failure> {
+    let path = dir.join(CA_CERT_FILE);
     let ca = CertificateAuthority::read(dir).map_err(|problem| {
-        Failure::Usage(format!("{problem}\n--renew requires the directory that contains {CERTIFICATE} and {KEY}"))
+        Failure::Usage(format!(
+            "{problem}\n--renew requires the directory that contains {CA_CERT_FILE} and {CA_KEY_FILE}"
+        ))
     })?;
     let ca = ca.renewed(SystemClock::default().now().wall);
     let ca = ca.map_err(|problem| Failure::Usage(format!("{}: {problem}", path.display())))?;
-    write_over(&path, ca.certificate.as_bytes(), 0o644).map_err(failed(&path))?;
+    write_atomically(&path, ca.certificate.as_bytes(), 0o644).map_err(io_failure(&path))?;
     print(&format!(
         "Renewed the CA until {}. Copy {} to all other nodes, and to the clients that trust it.\n",
         ca.expiry().map(date_time).unwrap_or_default(),
@@ -102,33 +104,33 @@ fn renew(dir: &Path) -> Result<(), Failure> {
     ))
 }
 
-fn issue(
+fn issue_certificate(
     config: &Path,
     ca: &CertificateAuthority,
     length: Duration,
     extra_hosts: Vec<String>,
     is_key_new: bool,
 ) -> Result<(), Failure> {
-    let settings = settings(config)?;
+    let settings = load_settings(config)?;
     let (cert, key) = (&settings.tls_cert, &settings.tls_key);
-    let pair = match key.try_exists().map_err(failed(key))? {
+    let pair = match key.try_exists().map_err(io_failure(key))? {
         true if !is_key_new => authority::read_key(key)
             .map_err(|problem| Failure::Usage(format!("{problem}\nTo replace the key, pass --new-key")))?,
         _ => {
             let pair = authority::new_key().map_err(generation_error)?;
             create_parent(key)?;
-            write_over(key, Zeroizing::new(pair.serialize_pem()).as_bytes(), 0o600).map_err(failed(key))?;
+            write_atomically(key, Zeroizing::new(pair.serialize_pem()).as_bytes(), 0o600).map_err(io_failure(key))?;
             pair
         }
     };
     let now = SystemClock::default().now().wall;
-    let validity = authority::from_now(now, length.min(authority::MAX_LENGTH));
-    let mut hosts = authority::hosts(&settings);
+    let validity = authority::validity_from_now(now, length.min(authority::MAX_LENGTH));
+    let mut hosts = authority::node_hosts(&settings);
     hosts.extend(extra_hosts);
     let is_renewed = cert.exists();
     let text = ca.issue(&settings.node_name, hosts.clone(), &pair, validity).map_err(generation_error)?;
     create_parent(cert)?;
-    write_over(cert, text.as_bytes(), 0o644).map_err(failed(cert))?;
+    write_atomically(cert, text.as_bytes(), 0o644).map_err(io_failure(cert))?;
     let (name, days) = (&settings.node_name, length.as_secs() / DAY.as_secs());
     print(&format!("{}: issued to {name} for {}, valid for {days} days\n", cert.display(), hosts.join(", ")))?;
     // A node may have no copy of an offline CA, and then cannot raise the alarm.
@@ -147,5 +149,5 @@ fn issue(
 }
 
 fn create_parent(path: &Path) -> Result<(), Failure> {
-    path.parent().map_or(Ok(()), |parent| fs::create_dir_all(parent).map_err(failed(parent)))
+    path.parent().map_or(Ok(()), |parent| fs::create_dir_all(parent).map_err(io_failure(parent)))
 }

@@ -15,7 +15,7 @@ use symbolon_api::statistics::{MemberAddress, Statistics};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::ask_password::ask_password;
+use super::ask_password::prompt_for_password;
 use super::reply::Reply;
 use super::{Failure, live, print};
 use symbolon_server::crypto::provider as crypto;
@@ -33,7 +33,7 @@ pub(super) enum ClusterCommand {
     ///
     /// Each node pins the public keys of all the others, including existing members that you do not list. It is
     /// safe to run the command again, with the same or additional nodes.
-    Bootstrap(Bootstrap),
+    Bootstrap(BootstrapArgs),
     /// Generate a secret for the replica link.
     ///
     /// Save it on each node in a file with mode 0600, and set link.secret_file to that file.
@@ -44,7 +44,7 @@ pub(super) enum ClusterCommand {
 
 /// The nodes to make one.
 #[derive(clap::Args)]
-pub(super) struct Bootstrap {
+pub(super) struct BootstrapArgs {
     /// The origins of the nodes, such as `https://10.0.0.1:8443`.
     #[arg(required = true, num_args = 2.., value_name = "ORIGIN")]
     nodes: Vec<String>,
@@ -71,18 +71,18 @@ struct BootstrapNode {
 pub(super) fn run(command: ClusterCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     let bootstrap = match command {
         ClusterCommand::Bootstrap(bootstrap) => bootstrap,
-        ClusterCommand::Secret => return print(&format!("{}\n", *secret())),
+        ClusterCommand::Secret => return print(&format!("{}\n", *generate_secret())),
         ClusterCommand::Members(command) => return live::run_members(command, globals),
     };
     let client = Client::new(bootstrap.ca.as_deref()).map_err(Failure::Usage)?;
-    let password = ask_password("Password")?;
+    let password = prompt_for_password("Password")?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| Failure::Failed(e.to_string()))?;
     runtime.block_on(bootstrap.run(&client, &password)).map_err(Failure::Failed)
 }
 
 /// 32 random bytes as text.
-fn secret() -> Zeroizing<String> {
+fn generate_secret() -> Zeroizing<String> {
     Zeroizing::new(URL_SAFE_NO_PAD.encode(crypto::production().bytes::<32>().as_slice()))
 }
 
@@ -92,7 +92,7 @@ struct NodeName {
     name: String,
 }
 
-impl Bootstrap {
+impl BootstrapArgs {
     async fn run(&self, client: &Client, password: &str) -> Result<(), String> {
         let mut members = Vec::new();
         for origin in &self.nodes {
@@ -103,19 +103,21 @@ impl Bootstrap {
         for member in &mut members {
             let (own, endpoint) = (member.id.clone(), ("POST", "/api/admin/nodes/seed"));
             for (_, seed) in seeds.iter().filter(|(id, _)| *id != own) {
-                let mut response = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                let mut response =
+                    client.send_request(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 // After its first pin, a new node receives the cluster's users and policies, which can end the session.
                 if response.status == 401 || response.status == 403 {
                     *member = self.connect(client, &member.origin, password, Some(&own)).await?;
-                    response = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                    response =
+                        client.send_request(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 }
-                response.success(&member.origin)?;
+                response.require_success(&member.origin)?;
             }
-            progress(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, seeds.len() - 1));
+            print_progress(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, seeds.len() - 1));
         }
         match self.await_convergence(client, &members).await {
             Ok(waited) => {
-                progress(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis()))
+                print_progress(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis()))
             }
             Err(problem) => problems.push(problem),
         }
@@ -134,7 +136,7 @@ impl Bootstrap {
         let mut next = 0;
         while let Some(member) = members.get(next) {
             next += 1;
-            let stats = member.stats(client).await?;
+            let stats = member.fetch_statistics(client).await?;
             for MemberAddress { node_id: id, name, address } in stats.members.into_iter().flatten() {
                 if members.iter().any(|member| member.id == id) || !tried.insert(id.clone()) {
                     continue;
@@ -182,7 +184,7 @@ impl Bootstrap {
         let info = Reply::new(
             &origin,
             endpoint,
-            send_when_ready(client, &origin, endpoint, None).await?.success(&origin)?.body,
+            send_when_ready(client, &origin, endpoint, None).await?.require_success(&origin)?.body,
         );
         // The seed includes the cluster name and issuer, so that other nodes can reject an incompatible peer.
         let (seed, NodeName { name }): (Peer, _) = (info.decode()?, info.decode()?);
@@ -195,11 +197,11 @@ impl Bootstrap {
         let endpoint = ("POST", "/api/auth/login");
         let mut response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
         if response.body["error"] == "second_factor_required" {
-            let code = ask_password(&format!("Unused authenticator app code or recovery code for {origin}"));
+            let code = prompt_for_password(&format!("Unused authenticator app code or recovery code for {origin}"));
             credentials.code = Some(code.map_err(|failure| failure.message().to_owned())?);
             response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
         }
-        let session = response.success(&origin)?;
+        let session = response.require_success(&origin)?;
         let cookie =
             session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
         Ok(BootstrapNode { id: found, origin, cookie, seed, name })
@@ -210,7 +212,7 @@ impl Bootstrap {
         loop {
             let (mut digests, mut unconfirmed) = (Vec::new(), 0);
             for member in members {
-                let stats = member.stats(client).await?;
+                let stats = member.fetch_statistics(client).await?;
                 digests.push(stats.digest);
                 unconfirmed += usize::from(stats.unconfirmed == Some(true));
             }
@@ -237,9 +239,12 @@ impl Bootstrap {
 
 impl BootstrapNode {
     /// Fetches the statistics that the node reports to administrators.
-    async fn stats(&self, client: &Client) -> Result<Statistics, String> {
+    async fn fetch_statistics(&self, client: &Client) -> Result<Statistics, String> {
         let endpoint = ("GET", "/api/gossip/stats");
-        let stats = client.ask(&self.origin, endpoint, Some(&self.cookie), None).await?.success(&self.origin)?;
+        let stats = client
+            .send_request(&self.origin, endpoint, Some(&self.cookie), None)
+            .await?
+            .require_success(&self.origin)?;
         Ok(Reply::new(&self.origin, endpoint, stats.body).decode()?)
     }
 }
@@ -253,7 +258,7 @@ async fn send_when_ready(
 ) -> Result<NodeResponse, String> {
     let started = Instant::now();
     loop {
-        let response = client.ask(origin, endpoint, None, body).await?;
+        let response = client.send_request(origin, endpoint, None, body).await?;
         let is_starting = response.status == 503 || response.body["registered"] == false;
         if !is_starting || started.elapsed() > STARTUP_TIMEOUT {
             return Ok(response);
@@ -263,6 +268,6 @@ async fn send_when_ready(
 }
 
 /// Prints progress, and ignores errors such as a closed pipe.
-fn progress(line: &str) {
+fn print_progress(line: &str) {
     print(line).ok();
 }

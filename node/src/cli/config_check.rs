@@ -4,7 +4,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use super::{Failure, identity, print, settings};
+use super::{Failure, identity, load_settings, print};
 use symbolon_core::config::host_of;
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
@@ -23,12 +23,12 @@ use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::branding::Branding;
 
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
-    let settings = settings(path).and_then(identity::with_identity_key)?;
-    let problems = problems(&settings);
+    let settings = load_settings(path).and_then(identity::with_identity_key)?;
+    let problems = find_problems(&settings);
     if !problems.is_empty() {
         return Err(Failure::Usage(problems.join("\n")));
     }
-    let notices: String = notices(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
+    let notices: String = settings_warnings(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let notices = notices + &language_warnings(&settings);
     let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
     let issues = certificate_problems(&settings);
@@ -45,30 +45,30 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
 }
 
 /// The problems that keep a node with these settings from starting, or from using its keytab.
-fn problems(settings: &Settings) -> Vec<String> {
+fn find_problems(settings: &Settings) -> Vec<String> {
     let Settings { tls_cert, tls_key, identity_file, identity_key, outgoing_ca, .. } = settings;
-    let serving = || (!settings.plain).then(|| tls::server(tls_cert, tls_key)).transpose();
-    let for_clients = || tls::server_for_clients((tls_cert, tls_key), settings.authorities());
+    let serving = || (!settings.plain).then(|| tls::load_server_tls(tls_cert, tls_key)).transpose();
+    let for_clients = || tls::server_for_clients((tls_cert, tls_key), settings.client_ca_files());
     let checks = [
-        error_of(node::users(settings)),
-        error_of(node::upstreams(settings)),
-        error_of(settings.link.secrets()),
+        error_of(node::load_users(settings)),
+        error_of(node::load_upstreams(settings)),
+        error_of(settings.link.load_secrets()),
         error_of(Branding::read(settings)),
         error_of(serving()),
-        settings.acme.enabled.then(|| error_of(AcmeCa::of(settings))).flatten(),
+        settings.acme.enabled.then(|| error_of(AcmeCa::from_settings(settings))).flatten(),
         settings.mtls_listen.and_then(|_| error_of(for_clients())),
         error_of(tls::for_peers(settings.gossip_ca.as_deref())),
         error_of(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
-        error_of(Ldap::of(&settings.directory)),
+        error_of(Ldap::from_settings(&settings.directory)),
         error_of(directory::kerberos::acceptor(settings)),
-        keytab(settings).and_then(Result::err),
-        error_of(mail::SmtpRelay::of(settings)),
+        describe_keytab(settings).and_then(Result::err),
+        error_of(mail::SmtpRelay::from_settings(settings)),
         error_of(symbolon_server::crypto::identity::load(
             identity_file,
             identity_key.as_ref(),
             &crypto::production(),
         )),
-        error_of(node::cluster(settings)),
+        error_of(node::load_cluster_file(settings)),
         error_of(directory::load_saved(&settings.hosts_file()))
             .map(|problem| format!("{}: {problem}", settings.hosts_file().display())),
     ];
@@ -79,7 +79,7 @@ fn problems(settings: &Settings) -> Vec<String> {
 }
 
 /// A description of the keys for Kerberos sign-in, or the problem with them. `None` if no keytab is configured.
-fn keytab(settings: &Settings) -> Option<Result<String, String>> {
+fn describe_keytab(settings: &Settings) -> Option<Result<String, String>> {
     let (path, host) = (settings.kerberos_keytab.as_ref()?, host_of(&settings.issuer));
     let described = Keytab::read(path).and_then(|keytab| keytab.describe_service(&host));
     let located = |text: String| format!("kerberos.keytab: {}: {text}", path.display());
@@ -88,8 +88,8 @@ fn keytab(settings: &Settings) -> Option<Result<String, String>> {
 
 /// The reasons why clients reject the certificate, or soon will.
 fn certificate_problems(settings: &Settings) -> Vec<String> {
-    let judged = if settings.plain { None } else { CertificateReport::in_file(settings) };
-    let issues = judged.map_or_else(Vec::new, |judged| judged.flaws(SystemClock::default().now().wall));
+    let judged = if settings.plain { None } else { CertificateReport::from_file(settings) };
+    let issues = judged.map_or_else(Vec::new, |judged| judged.problems(SystemClock::default().now().wall));
     issues.into_iter().map(|(_, detail)| detail).collect()
 }
 
@@ -100,15 +100,15 @@ fn acme_report(settings: &Settings) -> (String, Vec<String>) {
         let note = "note: the section [acme] has no effect, because acme.enabled is false\n";
         return (if acme.accepts_terms { note.to_owned() } else { String::new() }, Vec::new());
     }
-    let (names, mut issues) = (acme.names.join(", "), Vec::from_iter(acme.obstacle()));
+    let (names, mut issues) = (acme.names.join(", "), Vec::from_iter(acme.blocking_problem()));
     let stored = AcmeCertificate::read(&settings.acme_certificate_file()).unwrap_or_else(|problem| {
         issues.push(format!("{problem}; the node will order a new certificate"));
         None
     });
     let mut note = match stored.filter(|certificate| certificate.has_names(&acme.names)) {
         Some(AcmeCertificate { judged, .. }) => {
-            issues.extend(judged.flaws(SystemClock::default().now().wall).into_iter().map(|(_, detail)| detail));
-            format!("note: acme: the certificate for {names} expires on {}\n", date_time(judged.ends()))
+            issues.extend(judged.problems(SystemClock::default().now().wall).into_iter().map(|(_, detail)| detail));
+            format!("note: acme: the certificate for {names} expires on {}\n", date_time(judged.expires_at()))
         }
         None => format!("note: acme: no certificate for {names} yet; the node orders one from {}\n", acme.directory),
     };
@@ -119,9 +119,9 @@ fn acme_report(settings: &Settings) -> (String, Vec<String>) {
 }
 
 /// Warnings about settings with which a node starts, but which are probably unintended.
-fn notices(settings: &Settings) -> Vec<String> {
+fn settings_warnings(settings: &Settings) -> Vec<String> {
     let mut notices = settings.notices.clone();
-    match keytab(settings) {
+    match describe_keytab(settings) {
         None if !settings.directory.kerberos_realm.is_empty() => {
             notices.push("directory.kerberos_realm has no effect on this node without kerberos.keytab".to_owned());
         }
@@ -138,7 +138,7 @@ fn notices(settings: &Settings) -> Vec<String> {
             "no user in users.file belongs to the administrator group {wanted:?} (users.admin_group){hint}"
         ));
     }
-    let judged = if settings.plain { None } else { CertificateReport::in_file(settings) };
+    let judged = if settings.plain { None } else { CertificateReport::from_file(settings) };
     if let Some(name) = judged.as_ref().and_then(CertificateReport::unknown_issuer) {
         notices.push(format!(
             "tls.cert: the certificate's issuer, {name}, is neither in the file nor in this host's trust \

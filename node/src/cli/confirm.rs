@@ -7,10 +7,10 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use super::Failure;
 
 /// The ID and the long name of the flag that skips the question.
-const YES: &str = "yes";
+const YES_FLAG: &str = "yes";
 
 /// How to ask about a destructive command.
-struct Prompt {
+struct ConfirmationPrompt {
     /// The start of the question, which the names of the affected objects follow.
     action: String,
     /// The ID of the argument that names those objects.
@@ -18,7 +18,7 @@ struct Prompt {
 }
 
 /// The prompt of a command, if it is destructive.
-fn prompt(noun: &str, verb: &str) -> Option<Prompt> {
+fn prompt_for_command(noun: &str, verb: &str) -> Option<ConfirmationPrompt> {
     let (action, argument) = match (noun, verb) {
         ("app" | "client", "delete") => (format!("Delete {noun}"), Some("id")),
         ("saml", "delete") => ("Delete SAML certificate".into(), Some("certificate")),
@@ -33,35 +33,37 @@ fn prompt(noun: &str, verb: &str) -> Option<Prompt> {
         ("node", "accept-database") => ("Accept this database, and revoke all sessions and keys".into(), None),
         _ => return None,
     };
-    Some(Prompt { action, argument })
+    Some(ConfirmationPrompt { action, argument })
 }
 
 /// Adds `--yes` to the destructive subcommands of a group such as `user`.
 pub(super) fn add_flags(group: Command) -> Command {
     let noun = group.get_name().to_owned();
     let help = "Do not ask for confirmation. The command asks only if standard input is a terminal";
-    let flag = Arg::new(YES).long(YES).short('y').action(ArgAction::SetTrue).help(help);
-    group.mut_subcommands(|verb| if prompt(&noun, verb.get_name()).is_some() { verb.arg(flag.clone()) } else { verb })
+    let flag = Arg::new(YES_FLAG).long(YES_FLAG).short('y').action(ArgAction::SetTrue).help(help);
+    group.mut_subcommands(|verb| {
+        if prompt_for_command(&noun, verb.get_name()).is_some() { verb.arg(flag.clone()) } else { verb }
+    })
 }
 
 /// Fails if the command requires confirmation and the operator declines.
-pub(super) fn check(matches: &ArgMatches) -> Result<(), Failure> {
+pub(super) fn require_confirmation(matches: &ArgMatches) -> Result<(), Failure> {
     let Some((noun, matches)) = matches.subcommand() else { return Ok(()) };
     let Some((verb, matches)) = matches.subcommand() else { return Ok(()) };
-    let Some(Prompt { action, argument }) = prompt(noun, verb) else { return Ok(()) };
-    if matches.get_flag(YES) || !io::stdin().is_terminal() {
+    let Some(ConfirmationPrompt { action, argument }) = prompt_for_command(noun, verb) else { return Ok(()) };
+    if matches.get_flag(YES_FLAG) || !io::stdin().is_terminal() {
         return Ok(());
     }
     let names = argument.and_then(|id| matches.get_many::<String>(id)).into_iter().flatten();
     let names: Vec<String> = names.map(|name| format!(" {name:?}")).collect();
-    match ask(&format!("{action}{}? This cannot be undone.", names.join(",")))? {
+    match prompt_yes_no(&format!("{action}{}? This cannot be undone.", names.join(",")))? {
         true => Ok(()),
         false => Err(Failure::Failed("canceled; nothing was changed".into())),
     }
 }
 
 /// Asks a question on standard error. Only `y` and `yes` confirm it.
-pub(super) fn ask(question: &str) -> Result<bool, Failure> {
+pub(super) fn prompt_yes_no(question: &str) -> Result<bool, Failure> {
     write!(io::stderr(), "{question} [y/N] ").map_err(|e| Failure::Failed(format!("standard error: {e}")))?;
     let mut answer = String::new();
     io::stdin().lock().read_line(&mut answer).map_err(|e| Failure::Failed(format!("standard input: {e}")))?;

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use super::{Failure, ask_password, live, print, settings, variable};
+use super::{Failure, env_var, live, load_settings, print, prompt_for_password};
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::identity::{self, ProtectionKey};
 use symbolon_server::crypto::{password, provider as crypto, secret_text};
 
 /// The name of the systemd credential.
-const CREDENTIAL: &str = "symbolon-identity-key";
+const SYSTEMD_CREDENTIAL: &str = "symbolon-identity-key";
 /// The environment variable that holds the key that protects the identity file.
-const VARIABLE: &str = "SYMBOLON_IDENTITY_KEY";
+const KEY_ENV_VAR: &str = "SYMBOLON_IDENTITY_KEY";
 
 #[derive(clap::Subcommand)]
 pub(super) enum IdentityCommand {
@@ -52,33 +52,33 @@ fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(path) = &settings.identity_key_file {
         return read("node.identity_key_file", path).map(Some);
     }
-    let credential = variable("CREDENTIALS_DIRECTORY").map(|directory| Path::new(&directory).join(CREDENTIAL));
+    let credential = env_var("CREDENTIALS_DIRECTORY").map(|directory| Path::new(&directory).join(SYSTEMD_CREDENTIAL));
     if let Some(path) = credential.filter(|path| path.exists()) {
-        return read(CREDENTIAL, &path).map(Some);
+        return read(SYSTEMD_CREDENTIAL, &path).map(Some);
     }
-    if let Some(text) = variable(VARIABLE) {
-        return key(VARIABLE, text.into_bytes().into()).map(Some);
+    if let Some(text) = env_var(KEY_ENV_VAR) {
+        return parse_protection_key(KEY_ENV_VAR, text.into_bytes().into()).map(Some);
     }
     stdin().is_terminal().then(|| prompt_key(&format!("Key for {}", settings.identity_file.display()))).transpose()
 }
 
 fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
     let bytes = secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64);
-    key(name, bytes.map_err(|error| Failure::Usage(format!("{name}: {}: {error}", path.display())))?)
+    parse_protection_key(name, bytes.map_err(|error| Failure::Usage(format!("{name}: {}: {error}", path.display())))?)
 }
 
 fn prompt_key(prompt: &str) -> Result<ProtectionKey, Failure> {
-    let mut typed = ask_password(prompt)?;
-    key("the entered key", std::mem::take(&mut *typed).into_bytes().into())
+    let mut typed = prompt_for_password(prompt)?;
+    parse_protection_key("the entered key", std::mem::take(&mut *typed).into_bytes().into())
 }
 
-fn key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, Failure> {
+fn parse_protection_key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, Failure> {
     ProtectionKey::new(bytes).map_err(|e| Failure::Usage(format!("{name}: {e}")))
 }
 
 pub(super) fn run(command: IdentityCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
     let failed = |e: identity::IdentityError| Failure::Failed(e.to_string());
-    let (settings, crypto) = (with_identity_key(settings(&globals.config_path()?)?)?, crypto::production());
+    let (settings, crypto) = (with_identity_key(load_settings(&globals.config_path()?)?)?, crypto::production());
     let path = &settings.identity_file;
     let keys = identity::load(path, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
     let (new, message) = match command {
@@ -111,9 +111,9 @@ pub(super) fn existing_passphrase(key_file: Option<&Path>, prompt: &str) -> Resu
 
 /// Prompts for a new key, twice at a terminal, so that a typo does not make the file unreadable.
 fn prompt_new_key(prompt: &str) -> Result<ProtectionKey, Failure> {
-    let first = ask_password(prompt)?;
-    if stdin().is_terminal() && first != ask_password("Repeat to confirm")? {
+    let first = prompt_for_password(prompt)?;
+    if stdin().is_terminal() && first != prompt_for_password("Repeat to confirm")? {
         return Err(Failure::Usage("the two entries do not match; nothing was changed".into()));
     }
-    key("the new key", first.as_bytes().to_vec().into())
+    parse_protection_key("the new key", first.as_bytes().to_vec().into())
 }

@@ -23,7 +23,7 @@ use symbolon_server::cluster::join;
 use symbolon_server::config::{self, ConfigProblem, Settings};
 use symbolon_server::crypto::identity::{self, write_new};
 use symbolon_server::crypto::{password, provider as crypto};
-use symbolon_server::net::client::{Client, Trust};
+use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::pki::authority::CertificateAuthority;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
@@ -94,10 +94,10 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     };
     check_arguments(args)?;
     let name = name(args)?;
-    let mut shared = ClusterBasics::of(args, &name)?;
-    let like = args.like.as_ref().map(|other| super::settings(&other.join("symbolon.toml"))).transpose()?;
+    let mut shared = ClusterBasics::from_args(args, &name)?;
+    let like = args.like.as_ref().map(|other| super::load_settings(&other.join("symbolon.toml"))).transpose()?;
     let acme = args.acme.resolve(like.as_ref(), args.join.is_some())?;
-    let config = symbolon_toml(args, &name, &shared) + &acme.section.text();
+    let config = symbolon_toml(args, &name, &shared) + &acme.section.to_toml();
     let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(config_failure)?;
     shared.note += &args.acme.check(&settings)?;
     fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
@@ -115,7 +115,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
         let path = dir.join("identity.cluster");
         cluster.write(&path).map_err(failed(&path))?;
     }
-    let tls = certificates(args, &name, &settings)?;
+    let tls = generate_certificates(args, &name, &settings)?;
     tls.files().into_iter().try_for_each(|(name, text, mode)| write(&format!("tls/{name}"), text, mode))?;
     let password = match &shared.users {
         Some(users) => {
@@ -140,7 +140,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     write("symbolon.toml", &config, 0o644)?;
 
     let node = NewNode { name, id: keys.node(), dir, shared, password, cluster_key };
-    print(&Zeroizing::new(if as_json { node.json() } else { node.text() }))
+    print(&Zeroizing::new(if as_json { node.json_summary() } else { node.text_summary() }))
 }
 
 /// Rejects a directory that is in use, and a listen address from which no origin can be derived.
@@ -164,7 +164,7 @@ fn check_arguments(args: &InitArgs) -> Result<(), Failure> {
 }
 
 impl NewNode<'_> {
-    fn text(&self) -> String {
+    fn text_summary(&self) -> String {
         let NewNode { name, id, shared: ClusterBasics { users_note, note, .. }, .. } = self;
         let users = Zeroizing::new(match self.password.as_deref() {
             Some(password) => {
@@ -187,7 +187,7 @@ impl NewNode<'_> {
         )
     }
 
-    fn json(&self) -> String {
+    fn json_summary(&self) -> String {
         eprint!("{}", self.shared.note);
         let node = json!({
             "name": self.name,
@@ -219,7 +219,7 @@ fn initial_membership(
         return Ok((Some(ClusterFile { key: key.public(), statements: vec![first] }), Some(secret)));
     };
     let failed = |problem: String| Failure::Usage(format!("--like: {problem}"));
-    let settings = super::identity::with_identity_key(super::settings(&other.join("symbolon.toml"))?)?;
+    let settings = super::identity::with_identity_key(super::load_settings(&other.join("symbolon.toml"))?)?;
     let Some(mut cluster) = ClusterFile::read(&settings.cluster_file()).map_err(|e| failed(e.to_string()))? else {
         return Ok((None, None));
     };
@@ -227,7 +227,7 @@ fn initial_membership(
     let member = member.map_err(|e| failed(e.to_string()))?;
     // A running node treats a statement in its name that is newer than its start as proof of a stolen identity. So this
     // one carries the earliest time at which statements count.
-    let signed_at = Roster::of(cluster.key, &cluster.statements, crypto).since();
+    let signed_at = Roster::from_statements(cluster.key, &cluster.statements, crypto).last_reset();
     cluster.statements.push(Statement::sign(
         member.signer(),
         &cluster.key,
@@ -270,7 +270,7 @@ struct ClusterBasics {
 }
 
 impl ClusterBasics {
-    fn of(args: &InitArgs, name: &str) -> Result<ClusterBasics, Failure> {
+    fn from_args(args: &InitArgs, name: &str) -> Result<ClusterBasics, Failure> {
         if let Some(invitation) = &args.join {
             return ClusterBasics::from_inviter(args, invitation);
         }
@@ -285,13 +285,13 @@ impl ClusterBasics {
                 note: String::new(),
             });
         };
-        let settings = super::settings(&dir.join("symbolon.toml"))?;
+        let settings = super::load_settings(&dir.join("symbolon.toml"))?;
         if settings.node_name == name {
             let taken = format!("--like: the node in {} is already named {name}", dir.display());
             return Err(Failure::Usage(format!("{taken}: choose a different name with --name")));
         }
         let file = settings.users_file.unwrap_or_else(|| dir.join("users.toml"));
-        let users = symbolon_server::config::text(&file)
+        let users = symbolon_server::config::read_text(&file)
             .map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?
             + "\n";
         Ok(ClusterBasics {
@@ -313,7 +313,7 @@ impl ClusterBasics {
 
     /// The settings that the inviting member publishes. They are verified when the new node joins, and it refuses to join if they are wrong.
     fn from_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
-        let Some(member) = join::member(invitation) else {
+        let Some(member) = join::inviter_origin(invitation) else {
             return Err(Failure::Usage(
                 "--join: invalid invitation: run `symbolon node invite` on a member to create one".into(),
             ));
@@ -348,10 +348,10 @@ pub(super) fn fetch_cluster_info(member: &str) -> Result<(String, String), Strin
 fn fetch_node_info(origin: &str) -> Result<Value, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|e| e.to_string())?;
     runtime.block_on(async {
-        let client = Client::trusting(Trust::Anybody, None)?;
+        let client = Client::with_trust(ServerTrust::Anybody, None)?;
         let answer = tokio::time::timeout(TIMEOUT, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
         let answer = answer.await.map_err(|_| format!("{origin} did not respond"))??;
-        Ok(answer.success(origin)?.body)
+        Ok(answer.require_success(origin)?.body)
     })
 }
 
@@ -369,14 +369,14 @@ fn single_node_note(issuer: &str) -> String {
 
 /// A CA and a server certificate for development: P-256, valid for one year. The certificate covers the node's own
 /// addresses and the issuer.
-fn certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<TlsFiles, Failure> {
+fn generate_certificates(args: &InitArgs, name: &str, settings: &Settings) -> Result<TlsFiles, Failure> {
     let failed = |e: rcgen::Error| Failure::Failed(format!("cannot create the certificate: {e}"));
     let ca = match &args.like {
         None => CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?,
         Some(other) => CertificateAuthority::read(&other.join("tls"))
             .map_err(|problem| Failure::Usage(format!("--like: {problem}")))?,
     };
-    TlsFiles::make(&ca, name, settings).map_err(failed)
+    TlsFiles::generate(&ca, name, settings).map_err(failed)
 }
 
 fn generate_password(crypto: &Crypto) -> Zeroizing<String> {
@@ -386,5 +386,5 @@ fn generate_password(crypto: &Crypto) -> Zeroizing<String> {
 
 fn symbolon_toml(args: &InitArgs, name: &str, shared: &ClusterBasics) -> String {
     let (cluster, issuer, address) = (&*shared.cluster, shared.issuer.as_deref(), args.address.as_deref());
-    InitialConfig { cluster, issuer, name, listen: args.listen, address, http: "" }.text()
+    InitialConfig { cluster, issuer, name, listen: args.listen, address, http: "" }.to_toml()
 }

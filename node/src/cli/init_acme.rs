@@ -59,7 +59,7 @@ pub(super) struct AcmeArgs {
 }
 
 /// The ACME configuration of a new node.
-pub(super) struct NewAcme {
+pub(super) struct InitialAcmeConfig {
     pub(super) section: AcmeSection,
     /// The EAB key to copy from the node that `--like` names.
     eab_secret_file: Option<PathBuf>,
@@ -67,7 +67,7 @@ pub(super) struct NewAcme {
 
 impl AcmeArgs {
     /// Applies the flags on top of what the node inherits from `like`.
-    pub(super) fn resolve(&self, like: Option<&Settings>, joins: bool) -> Result<NewAcme, Failure> {
+    pub(super) fn resolve(&self, like: Option<&Settings>, joins: bool) -> Result<InitialAcmeConfig, Failure> {
         let inherited = like.and_then(AcmeSection::to_inherit);
         let like = like.map(|settings| &settings.acme).filter(|acme| acme.enabled);
         let mut section = inherited.unwrap_or_default();
@@ -85,8 +85,8 @@ impl AcmeArgs {
             ("challenge", self.acme_challenge.clone()),
             ("http_listen", self.acme_http_listen.map(|address| address.to_string())),
             ("eab_key_id", self.acme_eab_key_id.clone()),
-            ("ca", self.acme_ca.as_deref().map(absolute)),
-            ("eab_secret_file", self.acme_eab_secret_file.as_deref().map(absolute)),
+            ("ca", self.acme_ca.as_deref().map(absolute_path)),
+            ("eab_secret_file", self.acme_eab_secret_file.as_deref().map(absolute_path)),
         ];
         texts
             .into_iter()
@@ -102,16 +102,17 @@ impl AcmeArgs {
         }
         if let Some(hook) = &self.acme_dns_hook {
             // A bare name is looked up in PATH.
-            let program = if hook.components().count() > 1 { absolute(hook) } else { hook.display().to_string() };
+            let program =
+                if hook.components().count() > 1 { absolute_path(hook) } else { hook.display().to_string() };
             section.set("dns_hook", vec![program]);
         }
         if let Some(seconds) = self.acme_dns_wait {
             section.set("dns_wait_s", seconds);
         }
-        if !joins && !section.has("enabled") && !section.text().is_empty() {
+        if !joins && !section.has_option("enabled") && !section.to_toml().is_empty() {
             return Err(Failure::Usage("the --acme-… flags have no effect without --acme: add it".into()));
         }
-        Ok(NewAcme { section, eab_secret_file })
+        Ok(InitialAcmeConfig { section, eab_secret_file })
     }
 
     /// Rejects flags with which no order can succeed. Returns a note for the operator, which may be empty.
@@ -124,9 +125,9 @@ impl AcmeArgs {
         let mut own = settings.clone();
         own.acme.ca = self.acme_ca.clone();
         own.acme.eab_secret_file = self.acme_eab_secret_file.clone();
-        AcmeCa::of(&own).map_err(Failure::Usage)?;
+        AcmeCa::from_settings(&own).map_err(Failure::Usage)?;
         let names = acme.names.join(", ");
-        let requirement = match (acme.obstacle(), acme.challenge) {
+        let requirement = match (acme.blocking_problem(), acme.challenge) {
             (Some(obstacle), _) if self.acme => return Err(Failure::Usage(format!("--acme: {obstacle}"))),
             (Some(obstacle), _) => return Ok(format!("Note: {obstacle}.\n")),
             (None, ChallengeKind::TlsAlpn) => "The CA must be able to reach the cluster on port 443.",
@@ -137,7 +138,7 @@ impl AcmeArgs {
     }
 }
 
-impl NewAcme {
+impl InitialAcmeConfig {
     /// Writes the inherited files into the new node's directory.
     pub(super) fn write_files(&self, dir: &Path) -> Result<(), Failure> {
         self.section.write_ca(dir).map_err(Failure::Failed)?;
@@ -149,6 +150,6 @@ impl NewAcme {
     }
 }
 
-fn absolute(path: &Path) -> String {
+fn absolute_path(path: &Path) -> String {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).display().to_string()
 }

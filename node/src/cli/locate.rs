@@ -4,10 +4,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use super::{Failure, print, variable};
+use super::{Failure, env_var, print};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::setup::deployment::SYSTEM_DIRS;
-use symbolon_server::setup::first_start::{self, CONFIG, link};
+use symbolon_server::setup::first_start::{self, CONFIG_FILE, link};
 
 /// The variable that names the directory of a node.
 const DIR_VARIABLE: &str = "SYMBOLON_DIR";
@@ -30,19 +30,21 @@ pub(super) fn serve_target(config: Option<PathBuf>, dir: Option<PathBuf>) -> Res
     if let Some(config) = config {
         return Ok(ServeTarget::File(config));
     }
-    if let Some(dir) = dir.or_else(|| variable(DIR_VARIABLE).map(PathBuf::from)) {
+    if let Some(dir) = dir.or_else(|| env_var(DIR_VARIABLE).map(PathBuf::from)) {
         return Ok(ServeTarget::Directory(dir));
     }
     let user_dir = user_data_dir();
-    let has_config = |dir: &PathBuf| dir.join(CONFIG).exists();
-    if let Some(state) = variable(STATE_VARIABLE) {
+    let has_config = |dir: &PathBuf| dir.join(CONFIG_FILE).exists();
+    if let Some(state) = env_var(STATE_VARIABLE) {
         let state = PathBuf::from(state.split(':').next().unwrap_or_default());
         // The configuration may be in /etc/symbolon, while the state directory has only the data.
         let elsewhere = Some(PathBuf::from(SYSTEM_DIRS[0])).filter(|dir| !has_config(&state) && has_config(dir));
-        return Ok(elsewhere.map_or(ServeTarget::Directory(state), |dir| ServeTarget::File(dir.join(CONFIG))));
+        return Ok(elsewhere.map_or(ServeTarget::Directory(state), |dir| ServeTarget::File(dir.join(CONFIG_FILE))));
     }
-    match (directories().find(has_config), user_dir) {
-        (Some(found), user_dir) if user_dir.as_ref() != Some(&found) => Ok(ServeTarget::File(found.join(CONFIG))),
+    match (search_directories().find(has_config), user_dir) {
+        (Some(found), user_dir) if user_dir.as_ref() != Some(&found) => {
+            Ok(ServeTarget::File(found.join(CONFIG_FILE)))
+        }
         (Some(_), Some(user_dir)) => Ok(ServeTarget::Directory(user_dir)),
         (None, Some(user_dir)) => {
             print(&format!(
@@ -66,12 +68,12 @@ pub(super) fn find_config(config: Option<&Path>) -> Result<PathBuf, Failure> {
         return if awaits_setup(dir) { Err(not_set_up(dir)) } else { Ok(config.to_owned()) };
     }
     let mut inaccessible = None;
-    for dir in directories() {
+    for dir in search_directories() {
         if awaits_setup(&dir) {
             return Err(not_set_up(&dir));
         }
-        match dir.join(CONFIG).try_exists() {
-            Ok(true) => return Ok(dir.join(CONFIG)),
+        match dir.join(CONFIG_FILE).try_exists() {
+            Ok(true) => return Ok(dir.join(CONFIG_FILE)),
             Err(problem) if problem.kind() == ErrorKind::PermissionDenied => {
                 inaccessible = inaccessible.or(Some(dir))
             }
@@ -87,7 +89,10 @@ pub(super) fn find_config(config: Option<&Path>) -> Result<PathBuf, Failure> {
         None => format!(
             "no node found: pass --config FILE for a local node, or --url ORIGIN for a remote one \
              (looked for {})",
-            directories().map(|dir| dir.join(CONFIG).display().to_string()).collect::<Vec<_>>().join(" and ")
+            search_directories()
+                .map(|dir| dir.join(CONFIG_FILE).display().to_string())
+                .collect::<Vec<_>>()
+                .join(" and ")
         ),
     }))
 }
@@ -98,14 +103,14 @@ pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failur
     let is_system = config.parent().is_some_and(|dir| SYSTEM_DIRS.map(Path::new).contains(&dir));
     let service_env =
         if is_system { fs::read_to_string(SERVICE_ENV_FILE).unwrap_or_default() } else { String::new() };
-    let mut all = config::variables(&service_env);
+    let mut all = config::parse_env_file(&service_env);
     all.extend(super::environment()?);
     Ok(all.into_iter().collect())
 }
 
 /// The command that prints another link to the setup page of the new node in this directory.
 pub(super) fn command_for_link(dir: &Path) -> String {
-    match directories().any(|usual| usual == dir) {
+    match search_directories().any(|usual| usual == dir) {
         true => "symbolon setup".to_owned(),
         false => format!("symbolon setup --dir {}", dir.display()),
     }
@@ -113,7 +118,7 @@ pub(super) fn command_for_link(dir: &Path) -> String {
 
 /// Prints another link to the setup page of a new node.
 pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
-    let dirs: Vec<PathBuf> = dir.map_or_else(|| directories().collect(), |dir| vec![dir]);
+    let dirs: Vec<PathBuf> = dir.map_or_else(|| search_directories().collect(), |dir| vec![dir]);
     if let Some(dir) = dirs.iter().find(|dir| awaits_setup(dir)) {
         let link = first_start::new_setup_link(dir).map_err(Failure::Failed)?;
         let idle = || {
@@ -121,7 +126,7 @@ pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
         };
         return print(&format!("{}\n", *link.ok_or_else(|| Failure::Failed(idle()))?));
     }
-    Err(Failure::Failed(match dirs.iter().find(|dir| dir.join(CONFIG).exists()) {
+    Err(Failure::Failed(match dirs.iter().find(|dir| dir.join(CONFIG_FILE).exists()) {
         Some(dir) => format!(
             "the node in {} is already set up: to add an administrator, run `symbolon user add NAME \
              --group admins`",
@@ -162,7 +167,7 @@ pub(super) fn check_free_for_restore(config: &Path, settings: &Settings) -> Resu
 /// Whether a directory waits for its first start. The files of a node may have been put into the directory by other
 /// means in the meantime.
 fn awaits_setup(dir: &Path) -> bool {
-    dir.join(link::FILE).exists() && !dir.join("identity.key").exists()
+    dir.join(link::KEY_FILE).exists() && !dir.join("identity.key").exists()
 }
 
 fn not_set_up(dir: &Path) -> Failure {
@@ -176,14 +181,14 @@ fn display_dir(dir: &Path) -> String {
 }
 
 /// The directories in which a node is looked for if none is named, the current directory first.
-fn directories() -> impl Iterator<Item = PathBuf> {
-    let named = variable(DIR_VARIABLE).map(PathBuf::from);
+fn search_directories() -> impl Iterator<Item = PathBuf> {
+    let named = env_var(DIR_VARIABLE).map(PathBuf::from);
     [PathBuf::new()].into_iter().chain(named).chain(SYSTEM_DIRS.map(PathBuf::from)).chain(user_data_dir())
 }
 
 /// The default node directory of an unprivileged user.
 fn user_data_dir() -> Option<PathBuf> {
-    let data = variable("XDG_DATA_HOME").map(PathBuf::from).filter(|data| data.is_absolute());
-    let data = data.or_else(|| Some(PathBuf::from(variable("HOME")?).join(".local/share")));
+    let data = env_var("XDG_DATA_HOME").map(PathBuf::from).filter(|data| data.is_absolute());
+    let data = data.or_else(|| Some(PathBuf::from(env_var("HOME")?).join(".local/share")));
     data.map(|data| data.join("symbolon"))
 }

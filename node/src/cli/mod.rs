@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use symbolon_api::error::ErrorBody;
 
-use self::ask_password::{ask_new_password, ask_password};
+use self::ask_password::{prompt_for_new_password, prompt_for_password};
 use symbolon_server::config::{self, ConfigProblem, Settings, docs};
 use symbolon_server::crypto::{password, provider as crypto};
 use symbolon_server::directory::kerberos;
@@ -133,8 +133,8 @@ pub fn run() -> ExitCode {
         return kerberos::verify_standard_input();
     }
     let matches = command().get_matches();
-    finish(global_flags::check(&matches).and_then(|output| {
-        confirm::check(&matches)?;
+    exit_code(global_flags::check_global_flags(&matches).and_then(|output| {
+        confirm::require_confirmation(&matches)?;
         output.run(|| dispatch(&matches))
     }))
 }
@@ -145,7 +145,9 @@ fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
         // The commands of plain collections are not among those of `Cli`.
         Err(problem) => {
             let globals = live::GlobalArgs::from_arg_matches(matches).ok();
-            globals.and_then(|globals| live::run_plain(matches, &globals)).unwrap_or_else(|| problem.exit())
+            globals
+                .and_then(|globals| live::run_collection_command(matches, &globals))
+                .unwrap_or_else(|| problem.exit())
         }
     }
 }
@@ -153,11 +155,11 @@ fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
 /// The whole command line, with all subcommands and aliases.
 pub fn command() -> clap::Command {
     let mut root = Cli::command().subcommands(live::plain_commands());
-    for (noun, verb, fields) in live::fields_of_commands() {
-        root =
-            root.mut_subcommand(noun, |noun| noun.mut_subcommand(verb, |verb| verb.after_long_help(fields.help())));
+    for (noun, action, fields) in live::fields_of_commands() {
+        root = root
+            .mut_subcommand(noun, |noun| noun.mut_subcommand(action, |action| action.after_long_help(fields.help())));
     }
-    root.mut_subcommands(|group| confirm::add_flags(aliases::add(group)))
+    root.mut_subcommands(|group| confirm::add_flags(aliases::add_aliases(group)))
 }
 
 fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failure> {
@@ -196,18 +198,18 @@ fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failu
     }
 }
 
-fn finish(outcome: Result<(), Failure>) -> ExitCode {
+fn exit_code(outcome: Result<(), Failure>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(Failure::Usage(message)) => report(&message, 2),
-        Err(Failure::Rejected(error)) => report(&error.message, 1),
-        Err(Failure::Failed(message)) => report(&message, 1),
-        Err(Failure::Unreplicated(message)) => report(&message, 3),
+        Err(Failure::Usage(message)) => report_error(&message, 2),
+        Err(Failure::Rejected(error)) => report_error(&error.message, 1),
+        Err(Failure::Failed(message)) => report_error(&message, 1),
+        Err(Failure::Unreplicated(message)) => report_error(&message, 3),
         Err(Failure::Negative) => ExitCode::from(4),
     }
 }
 
-fn report(message: &str, code: u8) -> ExitCode {
+fn report_error(message: &str, code: u8) -> ExitCode {
     for line in message.lines() {
         eprintln!("symbolon: {line}");
     }
@@ -216,7 +218,7 @@ fn report(message: &str, code: u8) -> ExitCode {
 
 /// Writes to standard output. A pipe that the reader closed early is not an error.
 fn print(text: &str) -> Result<(), Failure> {
-    if global_flags::capture(text) {
+    if global_flags::capture_output(text) {
         return Ok(());
     }
     match io::stdout().lock().write_all(text.as_bytes()) {
@@ -226,11 +228,11 @@ fn print(text: &str) -> Result<(), Failure> {
 }
 
 /// The settings of the node whose configuration is at `path`, as commands on its machine see them.
-fn settings(path: &Path) -> Result<Settings, Failure> {
+fn load_settings(path: &Path) -> Result<Settings, Failure> {
     settings_with_env(path, locate::environment(path)?)
 }
 
-/// Like [`settings`], with the given environment variables.
+/// Like [`load_settings`], with the given environment variables.
 fn settings_with_env(path: &Path, environment: Vec<(String, String)>) -> Result<Settings, Failure> {
     config::read(path, environment).map_err(|problems| config_error(&problems))
 }
@@ -262,12 +264,12 @@ fn environment() -> Result<Vec<(String, String)>, Failure> {
 
 /// A variable of the environment that other programs share.
 #[allow(clippy::disallowed_methods, reason = "this is the one place where the environment is read")]
-fn variable(name: &str) -> Option<String> {
+fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn hash() -> Result<(), Failure> {
-    let typed = ask_new_password("Password")?;
+fn print_password_hash() -> Result<(), Failure> {
+    let typed = prompt_for_new_password("Password")?;
     let phc = password::hash(&typed, &crypto::production()).map_err(Failure::Usage)?;
     print(&format!("{phc}\n"))
 }

@@ -22,7 +22,7 @@ impl Reply {
 
     /// Decodes the whole body.
     pub(super) fn decode<T: DeserializeOwned>(&self) -> Result<T, InvalidReply> {
-        serde_path_to_error::deserialize(&self.json).map_err(|error| self.invalid(&error.to_string()))
+        serde_path_to_error::deserialize(&self.json).map_err(|error| self.invalid_reply(&error.to_string()))
     }
 
     /// Decodes a body that the command can do without. An error is printed as a warning.
@@ -31,17 +31,17 @@ impl Reply {
     }
 
     /// Decodes each item of the list in the field `name`, and pairs it with its original JSON.
-    pub(super) fn items<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<(T, Value)>, InvalidReply> {
+    pub(super) fn decode_items<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<(T, Value)>, InvalidReply> {
         let items = self.json.get(name).and_then(Value::as_array);
-        let items = items.ok_or_else(|| self.invalid(&format!("{name}: expected a list")))?;
+        let items = items.ok_or_else(|| self.invalid_reply(&format!("{name}: expected a list")))?;
         let decode = |(index, item): (usize, &Value)| match serde_path_to_error::deserialize(item) {
             Ok(decoded) => Ok((decoded, item.clone())),
-            Err(error) => Err(self.invalid(&format!("{name}[{index}]: {error}"))),
+            Err(error) => Err(self.invalid_reply(&format!("{name}[{index}]: {error}"))),
         };
         items.iter().enumerate().map(decode).collect()
     }
 
-    fn invalid(&self, problem: &str) -> InvalidReply {
+    fn invalid_reply(&self, problem: &str) -> InvalidReply {
         InvalidReply(format!("invalid response to {}: {problem}", self.request))
     }
 }
@@ -69,7 +69,7 @@ mod tests {
     fn invalid_response_names_the_request_and_the_field() {
         let node = json!({ "node_id": "01", "address": "https://n1", "pinned": "yes", "self": true });
         let reply = Reply::new("https://n1", ("GET", "/api/admin/nodes"), json!({ "nodes": [node] }));
-        for error in [reply.decode::<NodeList>().err(), reply.items::<KnownNode>("nodes").err()] {
+        for error in [reply.decode::<NodeList>().err(), reply.decode_items::<KnownNode>("nodes").err()] {
             let message = String::from(error.expect("`pinned` is not a boolean"));
             for part in ["GET https://n1/api/admin/nodes", "nodes[0]", "pinned"] {
                 assert!(message.contains(part), "{message}");

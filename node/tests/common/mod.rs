@@ -30,7 +30,7 @@ use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, WriteId};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::net::dial::Stream;
 use symbolon_server::pki::tls;
-use symbolon_server::runtime::node::{Node, production};
+use symbolon_server::runtime::node::{Node, production_ports};
 use symbolon_server::runtime::ports::{
     AuditSearch, BoxFuture, DiskSpace, Ports, Storage, Store, StoreError, StoreReport,
 };
@@ -182,7 +182,7 @@ impl TestNode {
         change: impl FnOnce(&mut Ports),
     ) -> TestNode {
         let settings = settings(dir.path(), environment);
-        let mut ports: Ports = production(&settings).expect("ports");
+        let mut ports: Ports = production_ports(&settings).expect("ports");
         change(&mut ports);
         let gate = Arc::new(gate);
         ports.storage = Arc::new(GatedStorage { storage: ports.storage, gate: gate.clone() });
@@ -211,7 +211,10 @@ impl TestNode {
     /// Stops the node, and hands back its directory.
     pub async fn stop(self) -> TempDir {
         self.node.stop();
-        tokio::time::timeout(TEST_TIMEOUT, self.node.ended()).await.expect("in time").expect("without a fault");
+        tokio::time::timeout(TEST_TIMEOUT, self.node.wait_until_stopped())
+            .await
+            .expect("in time")
+            .expect("without a fault");
         self.dir
     }
 
@@ -225,7 +228,7 @@ impl TestNode {
         if self.settings.plain {
             return Box::new(stream);
         }
-        let trust = tls::client(Some(&self.ca())).expect("the CA of init");
+        let trust = tls::node_client_config(Some(&self.ca())).expect("the CA of init");
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         Box::new(TlsConnector::from(trust).connect(name, stream).await.expect("a handshake"))
     }

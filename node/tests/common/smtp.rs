@@ -131,8 +131,10 @@ impl Smtp {
     pub async fn start(tls: &Path, behavior: SmtpBehavior) -> Smtp {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
-        let config =
-            tls::server(&tls.join("server.pem"), &tls.join("server.key")).expect("a certificate").config.clone();
+        let config = tls::load_server_tls(&tls.join("server.pem"), &tls.join("server.key"))
+            .expect("a certificate")
+            .config
+            .clone();
         let (sender, arrived) = mpsc::unbounded_channel();
         let puts_off = Arc::new(AtomicUsize::new(behavior.puts_off));
         let control = Arc::new(Control { token: Mutex::default(), releases: Semaphore::new(0) });

@@ -113,7 +113,7 @@ impl TestCluster {
     ) -> NodeResponse {
         let client = Client::new(Some(&self.dir.path().join("node/tls/ca.pem"))).expect("a CA");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        runtime.block_on(client.ask(&self.origin(node), endpoint, cookie, body)).expect("an answer")
+        runtime.block_on(client.send_request(&self.origin(node), endpoint, cookie, body)).expect("an answer")
     }
 
     pub fn origin(&self, node: usize) -> String {

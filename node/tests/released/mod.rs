@@ -5,6 +5,7 @@
 
 mod migration;
 mod names;
+mod public_paths;
 mod rust_paths;
 mod stores;
 

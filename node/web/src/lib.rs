@@ -3,6 +3,7 @@
 // Only `symbolon-server` uses this crate.
 #![allow(missing_docs)]
 
+#[rustfmt::skip]
 mod compat;
 pub mod http;
 pub mod i18n;

@@ -41,18 +41,18 @@ fn resolve_head(dir: &Path, inputs: &mut Vec<PathBuf>) -> Option<String> {
     };
     let head = read(dir.join("HEAD"))?;
     let Some(branch) = head.trim().strip_prefix("ref: ") else {
-        return hash(&head);
+        return parse_commit_hash(&head);
     };
     let common = fs::read_to_string(dir.join("commondir")).ok();
     let common = common.map_or_else(|| dir.to_owned(), |path| dir.join(path.trim()));
     if let Some(text) = read(common.join(branch)) {
-        return hash(&text);
+        return parse_commit_hash(&text);
     }
     let packed = read(common.join("packed-refs"))?;
-    packed.lines().find_map(|line| hash(line.strip_suffix(branch)?))
+    packed.lines().find_map(|line| parse_commit_hash(line.strip_suffix(branch)?))
 }
 
-fn hash(text: &str) -> Option<String> {
+fn parse_commit_hash(text: &str) -> Option<String> {
     let text = text.trim();
     (text.len() >= 40 && text.bytes().all(|byte| byte.is_ascii_hexdigit())).then(|| text.to_owned())
 }

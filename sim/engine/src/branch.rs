@@ -5,22 +5,22 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use crate::failure::Failure;
-use crate::panics::quietly;
+use crate::panics::without_panic_output;
 use crate::world::{Inspection, Plan, Reseed, RunMode, ShrinkLimits, World};
 
 /// The search may use this fraction of the runs and of the time that the world allows for shrinking.
 const BOUND_DIVISOR: u32 = 4;
 
 /// A passing run that is close to a failing one.
-pub(crate) struct Branch {
-    pub difference: Difference,
+pub(crate) struct PassingBranch {
+    pub difference: BranchOrigin,
     /// The passing run. It always has a history.
     pub run: Inspection,
 }
 
 /// How a branch was derived from the failing run.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Difference {
+pub(crate) enum BranchOrigin {
     /// The plan is the same, and random choices differ from some moment on.
     Reseeded(Reseed),
     /// One step was deleted from the plan. These are its lines in the plan's text.
@@ -28,15 +28,15 @@ pub(crate) enum Difference {
 }
 
 /// The result of a search.
-pub(crate) struct Search {
-    pub branch: Option<Branch>,
+pub(crate) struct BranchSearchResult {
+    pub branch: Option<PassingBranch>,
     /// The number of runs that were tried.
     pub runs: usize,
     /// Whether the search reached its limit before it had tried all candidates.
     pub is_incomplete: bool,
 }
 
-struct Searcher<'a, W> {
+struct BranchSearcher<'a, W> {
     world: &'a W,
     bound: ShrinkLimits,
     started: Instant,
@@ -46,41 +46,48 @@ struct Searcher<'a, W> {
 
 /// Searches for the latest moment from which other random choices pass. If there is none, searches for the latest step
 /// without which the plan passes.
-pub(crate) fn nearest_passing<W: World>(world: &W, plan: &W::Plan, failure: &Failure) -> Search {
+pub(crate) fn nearest_passing<W: World>(world: &W, plan: &W::Plan, failure: &Failure) -> BranchSearchResult {
     let ShrinkLimits { runs, time } = world.bound();
     let bound = ShrinkLimits { runs: runs / BOUND_DIVISOR as usize, time: time / BOUND_DIVISOR };
-    let mut searcher = Searcher { world, bound, started: Instant::now(), runs: 0, is_incomplete: false };
-    let branch = quietly(|| searcher.reseeded(plan, failure).or_else(|| searcher.without_a_step(plan, failure)));
-    Search { branch, runs: searcher.runs, is_incomplete: searcher.is_incomplete }
+    let mut searcher = BranchSearcher { world, bound, started: Instant::now(), runs: 0, is_incomplete: false };
+    let branch = without_panic_output(|| {
+        searcher.find_by_reseeding(plan, failure).or_else(|| searcher.find_by_deleting_step(plan, failure))
+    });
+    BranchSearchResult { branch, runs: searcher.runs, is_incomplete: searcher.is_incomplete }
 }
 
-impl<W: World> Searcher<'_, W> {
+impl<W: World> BranchSearcher<'_, W> {
     /// Bisects the time before the failure, down to one millisecond. A moment from which few draws pass can be missed;
     /// the result is then an earlier moment.
-    fn reseeded(&mut self, plan: &W::Plan, failure: &Failure) -> Option<Branch> {
+    fn find_by_reseeding(&mut self, plan: &W::Plan, failure: &Failure) -> Option<PassingBranch> {
         let salts = (self.bound.runs as u64 / 25).clamp(4, 8);
         // If no draw passes, half of the time remains for deleting steps.
         let (started, time) = (self.started, self.bound.time / 2);
-        let mut best = self.passing_draw(plan, 0, (1..=salts).take_while(|_| started.elapsed() < time))?;
+        let mut best = self.find_passing_reseed(plan, 0, (1..=salts).take_while(|_| started.elapsed() < time))?;
         let mut failing_ms = failure.at_ms + 1;
         while failing_ms - best.at_ms > 1 && !self.is_incomplete {
             let at_ms = best.at_ms + (failing_ms - best.at_ms) / 2;
             // The salt that passed last is the most likely to pass again.
             let others = (1..=salts).filter(|salt| *salt != best.salt);
-            match self.passing_draw(plan, at_ms, std::iter::once(best.salt).chain(others)) {
+            match self.find_passing_reseed(plan, at_ms, std::iter::once(best.salt).chain(others)) {
                 Some(later) => best = later,
                 None => failing_ms = at_ms,
             }
         }
-        Some(Branch { difference: Difference::Reseeded(best), run: self.record(plan, Some(best))? })
+        Some(PassingBranch { difference: BranchOrigin::Reseeded(best), run: self.record_run(plan, Some(best))? })
     }
 
-    fn passing_draw(&mut self, plan: &W::Plan, at_ms: u64, salts: impl Iterator<Item = u64>) -> Option<Reseed> {
+    fn find_passing_reseed(
+        &mut self,
+        plan: &W::Plan,
+        at_ms: u64,
+        salts: impl Iterator<Item = u64>,
+    ) -> Option<Reseed> {
         salts.map(|salt| Reseed { at_ms, salt }).find(|reseed| self.passes(plan, RunMode::Reseeded(*reseed)))
     }
 
     /// Never deletes a step on which the failure depends: a plan without its failed expectation passes trivially.
-    fn without_a_step(&mut self, original: &W::Plan, failure: &Failure) -> Option<Branch> {
+    fn find_by_deleting_step(&mut self, original: &W::Plan, failure: &Failure) -> Option<PassingBranch> {
         let mut lenient = original.clone();
         lenient.forgive();
         let base = if lenient.keeps_dependencies(original, failure) { &lenient } else { original };
@@ -95,8 +102,8 @@ impl<W: World> Searcher<'_, W> {
             plan.delete(step..step + 1);
             let is_candidate = until_failure(&plan) < steps_before_failure;
             if is_candidate && plan.keeps_dependencies(original, failure) && self.passes(&plan, RunMode::Plain) {
-                let difference = Difference::Deleted(deleted_lines(&base.text(), &plan.text()));
-                return Some(Branch { difference, run: self.record(&plan, None)? });
+                let difference = BranchOrigin::Deleted(deleted_lines(&base.text(), &plan.text()));
+                return Some(PassingBranch { difference, run: self.record_run(&plan, None)? });
             }
             if self.is_incomplete {
                 break;
@@ -116,7 +123,7 @@ impl<W: World> Searcher<'_, W> {
     }
 
     /// `None` if the world records no history of this run, as the default [`World::inspect`] does for a reseeded one.
-    fn record(&self, plan: &W::Plan, reseed: Option<Reseed>) -> Option<Inspection> {
+    fn record_run(&self, plan: &W::Plan, reseed: Option<Reseed>) -> Option<Inspection> {
         let run = self.world.inspect(plan, reseed);
         (run.verdict.failure.is_none() && run.verdict.history.is_some()).then_some(run)
     }

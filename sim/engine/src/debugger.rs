@@ -1,7 +1,7 @@
 //! Writes a simulated run as an HTML debugger: one self-contained page that steps through the run's events, and
 //! compares a failing run with its nearest passing branch.
 
-use crate::branch::{Branch, Difference, Search, nearest_passing};
+use crate::branch::{BranchOrigin, BranchSearchResult, PassingBranch, nearest_passing};
 use crate::history::History;
 use crate::report::describe;
 use crate::report::html::{self, Comparison, Page};
@@ -11,19 +11,19 @@ use crate::world::{Inspection, Plan, World};
 ///
 /// If the run failed, this searches for its nearest passing branch, within a quarter of the runs and of the time that
 /// [`World::bound`] allows.
-pub fn page<W: World>(world: &W, plan: &W::Plan, run: &Inspection, replay: &str) -> String {
+pub fn render_page<W: World>(world: &W, plan: &W::Plan, run: &Inspection, replay: &str) -> String {
     let description = plan.story().split_whitespace().collect::<Vec<_>>().join(" ");
     let (title, about) = description.split_at(description.find(". ").map_or(description.len(), |end| end + 1));
     let empty = History { nodes: plan.nodes().to_vec(), ..History::default() };
     let history = run.verdict.history.as_deref().unwrap_or(&empty);
-    let failure = run.verdict.failure.clone().map(|failure| failure.in_names(history));
+    let failure = run.verdict.failure.clone().map(|failure| failure.with_plan_names(history));
     let search = failure.as_ref().map(|failure| nearest_passing(world, plan, failure));
     let page = Page { title, about: about.trim(), replay, weather: &plan.weather(), history, story: &run.story };
-    html::render(&page, &run.details, failure.as_ref(), search.as_ref().map(comparison).as_ref())
+    html::render(&page, &run.details, failure.as_ref(), search.as_ref().map(build_comparison).as_ref())
 }
 
-fn comparison(search: &Search) -> Comparison<'_> {
-    let Some(Branch { difference, run }) = &search.branch else {
+fn build_comparison(search: &BranchSearchResult) -> Comparison<'_> {
+    let Some(PassingBranch { difference, run }) = &search.branch else {
         let runs = format!("{} {}", search.runs, if search.runs == 1 { "run" } else { "runs" });
         let summary = match search.is_incomplete {
             true => format!("No passing branch was found: the search reached its limit after {runs}."),
@@ -34,11 +34,11 @@ fn comparison(search: &Search) -> Comparison<'_> {
         return Comparison { summary, deleted: "", passing: None };
     };
     let (mut summary, deleted) = match difference {
-        Difference::Reseeded(reseed) => {
+        BranchOrigin::Reseeded(reseed) => {
             let from = describe::seconds(reseed.at_ms);
             (format!("The same plan passes with different random choices from {from} onward."), "")
         }
-        Difference::Deleted(lines) => ("The plan passes without this step:".to_owned(), lines.as_str()),
+        BranchOrigin::Deleted(lines) => ("The plan passes without this step:".to_owned(), lines.as_str()),
     };
     if search.is_incomplete {
         summary += " The search reached its limit, so a later branch may exist.";
@@ -46,3 +46,7 @@ fn comparison(search: &Search) -> Comparison<'_> {
     let passing = run.verdict.history.as_deref().map(|history| (history, &run.details));
     Comparison { summary, deleted, passing }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::render_page as page;

@@ -45,7 +45,7 @@ pub struct Explanation {
 
 impl ExplainBudget {
     /// Enough repetitions to see a difference of one tenth in the rate of failures.
-    pub const USUAL: ExplainBudget = ExplainBudget { points: 20, salts: 10 };
+    pub const DEFAULT: ExplainBudget = ExplainBudget { points: 20, salts: 10 };
 }
 
 /// Whether two runs of one plan failed in the same way: the same check, at the same node, about the same thing. The first two
@@ -70,7 +70,7 @@ pub fn explain<W: World>(world: &W, plan: &W::Plan, budget: ExplainBudget) -> Op
     let times = (0..budget.points).map(|n| failure.at_ms * n / budget.points.max(1));
     let mut points: Vec<ReseedPoint> = times.map(repeat).collect();
     points.dedup_by_key(|point| point.at_ms);
-    narrow(&mut points, failure.at_ms, repeat);
+    bisect(&mut points, failure.at_ms, repeat);
     let certain = first_certain(&points);
     let certain_ms = certain.map(|index| points[index].at_ms);
     let open_ms = certain.and_then(|index| Some(points[index.checked_sub(1)?].at_ms));
@@ -86,7 +86,7 @@ fn first_certain(points: &[ReseedPoint]) -> Option<usize> {
 
 /// Bisects the time between the last point at which the failure was avoidable and the first at which it was certain,
 /// until the two are close.
-fn narrow(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> ReseedPoint) {
+fn bisect(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> ReseedPoint) {
     const RESOLUTION_MS: u64 = 20;
     const MAX_BISECTIONS: usize = 8;
     for _ in 0..MAX_BISECTIONS {
@@ -105,7 +105,7 @@ fn narrow(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> Re
 
 impl Explanation {
     /// The entries of the timeline around the moment at which the failure became certain.
-    pub fn around(&self) -> Vec<Index> {
+    pub fn nearby_entries(&self) -> Vec<Index> {
         const AFTER_MS: u64 = 5;
         let (Some(certain_ms), Some(open_ms)) = (self.certain_ms, self.open_ms) else {
             return Vec::new();

@@ -9,7 +9,7 @@ mod writer;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use details::{Details, DiskWrite, Fields, Moment, Operation, StateChange, WriteOutcome};
+pub use details::{DiskWrite, Fields, HistoryPosition, Operation, RunDetails, StateChange, WriteOutcome};
 pub use export::{Format, ReturnBeforeCall, export};
 pub use writer::HistoryWriter;
 
@@ -289,7 +289,7 @@ impl DeliveryOutcome {
 
 impl ReplicatedItem {
     /// True if the node holds the item after this many entries.
-    pub fn is_held(&self, node: usize, at: Index) -> bool {
+    pub fn is_stored_on(&self, node: usize, at: Index) -> bool {
         let mut held = false;
         for event in self.spread.iter().filter(|event| event.node == node && event.after <= at) {
             held = event.held;
@@ -301,7 +301,7 @@ impl ReplicatedItem {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    DeliveryOutcome as Fate, HistoryEvent as Kind, HistoryWriter as Scribe, Index as Place, ItemEvent as Holding,
-    LossReason as Loss, MAX_ENTRIES as MOST, MessagePurpose as Cargo, MessageSummary as Carried,
-    ReplicatedItem as Item, Severity as Weight,
+    DeliveryOutcome as Fate, HistoryEvent as Kind, HistoryPosition as Moment, HistoryWriter as Scribe,
+    Index as Place, ItemEvent as Holding, LossReason as Loss, MAX_ENTRIES as MOST, MessagePurpose as Cargo,
+    MessageSummary as Carried, ReplicatedItem as Item, RunDetails as Details, Severity as Weight,
 };

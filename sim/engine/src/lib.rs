@@ -7,6 +7,7 @@
 mod branch;
 pub mod cli;
 pub mod cluster;
+#[rustfmt::skip]
 mod compat;
 pub mod debugger;
 pub mod event_queue;
@@ -29,7 +30,7 @@ mod world;
 pub use failure::Failure;
 pub use rng::KeyedRng;
 pub use span::{ClockShift, Span};
-pub use world::{Bug, Build, Counts, Inspection, Plan, Reseed, RunMode, Step, Verdict, World};
+pub use world::{Bug, Build, Inspection, Plan, Reseed, RunMode, TraceStep, Verdict, WorkCounts, World};
 
 // Released names. Unlike a type alias, a re-export also allows `use How::Told`.
 #[doc(hidden)]
@@ -37,4 +38,7 @@ pub use self::{KeyedRng as Chance, RunMode as How};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ClockShift as Shift, event_queue as agenda, mutant_search as hunt, seed_runner as fleet};
+pub use self::{
+    ClockShift as Shift, TraceStep as Step, WorkCounts as Counts, event_queue as agenda, mutant_search as hunt,
+    seed_runner as fleet,
+};

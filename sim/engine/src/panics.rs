@@ -5,19 +5,19 @@ use std::panic;
 use std::sync::Once;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The number of calls to [`quietly`] that are in progress on any thread.
+/// The number of calls to [`without_panic_output`] that are in progress on any thread.
 static QUIET_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static FIRST_MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
-    /// The number of calls to [`quietly`] that are in progress on this thread.
+    /// The number of calls to [`without_panic_output`] that are in progress on this thread.
     static OWN_QUIET_CALLS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns the message of the first panic on this thread since the previous call, even if that panic was caught.
 ///
 /// The first call installs a panic hook, which calls the former hook. A hook that is set later replaces it.
-pub fn take() -> Option<String> {
+pub fn take_first_panic() -> Option<String> {
     install_hook();
     FIRST_MESSAGE.take()
 }
@@ -25,7 +25,7 @@ pub fn take() -> Option<String> {
 /// Runs worlds without printing panic messages: a failed assertion of a node is a panic, which the run reports as its
 /// verdict. This silences the calling thread and all unnamed threads, such as those that `run` spawns. Other tests,
 /// whose threads have names, still print their panics.
-pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
+pub fn without_panic_output<T>(run: impl FnOnce() -> T) -> T {
     struct QuietGuard;
     impl Drop for QuietGuard {
         fn drop(&mut self) {
@@ -59,6 +59,10 @@ fn install_hook() {
     });
 }
 
+// Released names.
+#[doc(hidden)]
+pub use self::{take_first_panic as take, without_panic_output as quietly};
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,6 +71,9 @@ mod tests {
     fn a_quiet_run_does_not_silence_other_named_threads() {
         let on = |thread: std::thread::Builder| thread.spawn(is_quiet).unwrap().join().unwrap();
         let named = || std::thread::Builder::new().name("another test".into());
-        assert_eq!(quietly(|| [is_quiet(), on(std::thread::Builder::new()), on(named())]), [true, true, false]);
+        assert_eq!(
+            without_panic_output(|| [is_quiet(), on(std::thread::Builder::new()), on(named())]),
+            [true, true, false]
+        );
     }
 }

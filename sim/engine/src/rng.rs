@@ -8,23 +8,23 @@ pub struct KeyedRng(u64);
 
 impl KeyedRng {
     /// Creates the source for this seed and purpose.
-    pub fn of(seed: u64, purpose: u64) -> KeyedRng {
-        KeyedRng(mix(seed ^ mix(purpose.wrapping_add(0x9e37_79b9_7f4a_7c15))))
+    pub fn new(seed: u64, purpose: u64) -> KeyedRng {
+        KeyedRng(splitmix64(seed ^ splitmix64(purpose.wrapping_add(0x9e37_79b9_7f4a_7c15))))
     }
 
     /// Derives an independent source for this purpose.
     pub fn at(self, purpose: u64) -> KeyedRng {
-        KeyedRng::of(self.0, purpose)
+        KeyedRng::new(self.0, purpose)
     }
 
     /// 64 random bits.
-    pub fn word(self) -> u64 {
-        mix(self.0)
+    pub fn to_u64(self) -> u64 {
+        splitmix64(self.0)
     }
 
     /// A number below `end`, or 0 if `end` is 0.
     pub fn below(self, end: u64) -> u64 {
-        if end == 0 { 0 } else { self.word() % end }
+        if end == 0 { 0 } else { self.to_u64() % end }
     }
 
     /// A number from `first` to `last`, both included.
@@ -33,7 +33,7 @@ impl KeyedRng {
     }
 
     /// A number from `-limit` to `limit`.
-    pub fn around(self, limit: u64) -> i64 {
+    pub fn plus_or_minus(self, limit: u64) -> i64 {
         self.below(2 * limit + 1) as i64 - limit as i64
     }
 
@@ -51,7 +51,7 @@ impl std::fmt::Debug for KeyedRng {
 }
 
 /// The finalizer of SplitMix64.
-fn mix(word: u64) -> u64 {
+fn splitmix64(word: u64) -> u64 {
     let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     word ^ (word >> 31)

@@ -31,7 +31,7 @@ pub enum Limit {
 }
 
 impl ShrinkLimits {
-    fn reached(self, runs: usize, started: Instant) -> Option<Limit> {
+    fn exceeded_limit(self, runs: usize, started: Instant) -> Option<Limit> {
         if runs >= self.runs {
             return Some(Limit::Runs(self.runs));
         }
@@ -62,52 +62,53 @@ pub struct ShrinkResult<P> {
 }
 
 /// Shrinks a plan; `None` if it does not fail in this world.
-pub fn shrink<W: World>(world: &W, plan: &W::Plan, bound: ShrinkLimits) -> Option<ShrinkResult<W::Plan>> {
+pub fn shrink<W: World>(world: &W, plan: &W::Plan, limits: ShrinkLimits) -> Option<ShrinkResult<W::Plan>> {
     let fixed = world.bug().and_then(|_| world.with_bug(None));
     let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, RunMode::Plain).failure);
     let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
-    search(plan, bound, |plan| world.run(plan, RunMode::Plain).failure, without_bug)
+    minimize_plan(plan, limits, |plan| world.run(plan, RunMode::Plain).failure, without_bug)
 }
 
 /// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail.
 pub fn shrink_with<P: Plan>(
     plan: &P,
-    bound: ShrinkLimits,
+    limits: ShrinkLimits,
     run: impl FnMut(&P) -> Option<Failure>,
 ) -> Option<ShrinkResult<P>> {
-    search(plan, bound, run, None)
+    minimize_plan(plan, limits, run, None)
 }
 
 /// A function that runs a plan and returns its failure.
 type Runner<'a, P> = &'a dyn Fn(&P) -> Option<Failure>;
 
-fn search<P: Plan>(
+fn minimize_plan<P: Plan>(
     plan: &P,
-    bound: ShrinkLimits,
+    limits: ShrinkLimits,
     run: impl FnMut(&P) -> Option<Failure>,
     without_bug: Option<Runner<'_, P>>,
 ) -> Option<ShrinkResult<P>> {
     let (started, mut run) = (Instant::now(), run);
     let failure = run(plan)?;
-    let symptom = Symptom::of(plan, &failure);
+    let symptom = Symptom::from_failure(plan, &failure);
     let best = ShrinkResult { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
-    let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound, started, run };
+    let mut shrinker =
+        Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound: limits, started, run };
     shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
     // done, the lenient plan does not reproduce it, and the plan stays strict.
-    shrinker.attempt(P::forgive);
+    shrinker.try_change(P::forgive);
     // Acts that begin after the failure cannot have caused it.
     let at_ms = shrinker.best.failure.at_ms;
-    shrinker.attempt(|plan| plan.end_at(at_ms));
+    shrinker.try_change(|plan| plan.end_at(at_ms));
     shrinker.reduce_to_fixpoint();
     shrinker.delete_pairs();
-    shrinker.reseed();
+    shrinker.try_other_seeds();
     Some(shrinker.best)
 }
 
 /// An experiment which shows that a plan fails for the original reason, and not because its expectation has become
 /// impossible to meet.
-enum Control<'a, P> {
+enum ControlExperiment<'a, P> {
     /// The variant with this index in [`Plan::controls`] passes.
     Variant(usize),
     /// The failure does not occur without the mutant.
@@ -120,7 +121,7 @@ struct Shrinker<'a, P, R> {
     /// The failure of the original plan.
     failure: Failure,
     /// The controls that the original plan passes.
-    controls: Vec<Control<'a, P>>,
+    controls: Vec<ControlExperiment<'a, P>>,
     /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
     symptom: Symptom,
     bound: ShrinkLimits,
@@ -132,37 +133,39 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     /// Finds the controls that the original plan passes.
     fn choose_controls(&mut self, without_bug: Option<Runner<'a, P>>) {
         let variants = self.original.controls(&self.failure).len();
-        let without_bug = without_bug.filter(|_| variants > 0).map(Control::WithoutBug);
-        for control in (0..variants).map(Control::Variant).chain(without_bug) {
-            if self.passes(self.original, &control) {
+        let without_bug = without_bug.filter(|_| variants > 0).map(ControlExperiment::WithoutBug);
+        for control in (0..variants).map(ControlExperiment::Variant).chain(without_bug) {
+            if self.passes_control(self.original, &control) {
                 self.controls.push(control);
             }
         }
     }
 
     /// Runs a control for a plan. Returns false without running it if a limit is reached.
-    fn passes(&mut self, plan: &P, control: &Control<'a, P>) -> bool {
+    fn passes_control(&mut self, plan: &P, control: &ControlExperiment<'a, P>) -> bool {
         if self.limit_reached() {
             return false;
         }
         self.best.runs += 1;
         match control {
-            Control::Variant(index) => {
+            ControlExperiment::Variant(index) => {
                 plan.controls(&self.failure).get(*index).is_some_and(|variant| (self.run)(variant).is_none())
             }
-            Control::WithoutBug(run) => !run(plan).is_some_and(|failure| self.symptom.matches(plan, &failure)),
+            ControlExperiment::WithoutBug(run) => {
+                !run(plan).is_some_and(|failure| self.symptom.matches(plan, &failure))
+            }
         }
     }
 
     fn passes_controls(&mut self, plan: &P) -> bool {
         let controls = std::mem::take(&mut self.controls);
-        let passed = controls.iter().all(|control| self.passes(plan, control));
+        let passed = controls.iter().all(|control| self.passes_control(plan, control));
         self.controls = controls;
         passed
     }
 
     /// Changes a copy of the best plan, and keeps the copy if it fails in the same way. Returns whether it was kept.
-    fn attempt(&mut self, change: impl FnOnce(&mut P)) -> bool {
+    fn try_change(&mut self, change: impl FnOnce(&mut P)) -> bool {
         let mut candidate = self.best.plan.clone();
         change(&mut candidate);
         let is_smaller = candidate != self.best.plan && candidate.keeps_dependencies(self.original, &self.failure);
@@ -180,7 +183,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     }
 
     fn limit_reached(&mut self) -> bool {
-        self.best.limit = self.best.limit.or_else(|| self.bound.reached(self.best.runs, self.started));
+        self.best.limit = self.best.limit.or_else(|| self.bound.exceeded_limit(self.best.runs, self.started));
         self.best.limit.is_some()
     }
 
@@ -190,7 +193,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
             let before = self.best.plan.clone();
             self.delete_steps();
             for simpler in P::simplifications() {
-                self.attempt(simpler);
+                self.try_change(simpler);
             }
             self.remove_nodes();
             if self.best.plan == before {
@@ -214,19 +217,19 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
                     plan.delete(first..first + 1);
                 }
             };
-            let deleted = (first + 1..acts).rev().any(|second| self.attempt(both(second)));
+            let deleted = (first + 1..acts).rev().any(|second| self.try_change(both(second)));
             first = if deleted { 0 } else { first + 1 };
         }
     }
 
     /// Tries other seeds: with other random numbers fewer acts may be enough.
-    fn reseed(&mut self) {
+    fn try_other_seeds(&mut self) {
         for seed in 1..=RESEEDS {
             if self.best.plan.acts() <= SMALL_PLAN_STEPS || self.best.limit.is_some() {
                 return;
             }
             let (plan, failure) = (self.best.plan.clone(), self.best.failure.clone());
-            if self.attempt(|plan| plan.reseed(seed)) {
+            if self.try_change(|plan| plan.reseed(seed)) {
                 self.reduce_to_fixpoint();
             }
             // Keep the previous seed unless the new one allowed a shorter plan.
@@ -244,7 +247,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
             let mut deleted = false;
             while at < self.best.plan.acts() {
                 let end = (at + chunk).min(self.best.plan.acts());
-                if self.attempt(|plan| plan.delete(at..end)) {
+                if self.try_change(|plan| plan.delete(at..end)) {
                     deleted = true;
                 } else {
                     at += chunk;
@@ -260,7 +263,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     fn remove_nodes(&mut self) {
         for index in (0..self.best.plan.nodes().len()).rev() {
             if self.best.plan.nodes().len() > 2 {
-                self.attempt(|plan| plan.leave(index));
+                self.try_change(|plan| plan.leave(index));
             }
         }
     }
@@ -301,7 +304,7 @@ struct Symptom {
 
 impl Symptom {
     /// The symptom of this plan's failure.
-    fn of(plan: &impl Plan, failure: &Failure) -> Symptom {
+    fn from_failure(plan: &impl Plan, failure: &Failure) -> Symptom {
         let node = failure.node.and_then(|node| plan.nodes().get(node)).cloned();
         let (act, what) = match failure.what.split_once(": ") {
             Some((act, what)) if act.starts_with("line ") => (Some(act.to_owned()), what),
@@ -319,7 +322,7 @@ impl Symptom {
     /// The other failure may mention less. A failure that lists three nodes which disagree is the same one when only
     /// two of them are left.
     fn matches(&self, plan: &impl Plan, failure: &Failure) -> bool {
-        let other = Symptom::of(plan, failure);
+        let other = Symptom::from_failure(plan, failure);
         (self.check, &self.node, &self.act) == (other.check, &other.node, &other.act)
             && other.words.is_subset(&self.words)
     }

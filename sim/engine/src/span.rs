@@ -21,7 +21,7 @@ const MAX_SPAN_MS: u64 = 400 * 24 * 3_600_000;
 
 impl Span {
     /// A span of this many milliseconds.
-    pub const fn of_ms(ms: u64) -> Span {
+    pub const fn from_ms(ms: u64) -> Span {
         Span(Duration::from_millis(ms))
     }
 
@@ -31,12 +31,12 @@ impl Span {
         let (count, unit) = text.split_at(digits);
         let (_, unit_ms) = UNITS.into_iter().find(|(name, _)| *name == unit.trim_start())?;
         let ms = count.parse::<u64>().ok()?.checked_mul(unit_ms)?;
-        (ms <= MAX_SPAN_MS).then(|| Span::of_ms(ms))
+        (ms <= MAX_SPAN_MS).then(|| Span::from_ms(ms))
     }
 
     /// This span, or 400 days if it is longer.
     pub(crate) fn clamp_to_max(self) -> Span {
-        self.min(Span::of_ms(MAX_SPAN_MS))
+        self.min(Span::from_ms(MAX_SPAN_MS))
     }
 
     /// The length in milliseconds.
@@ -68,7 +68,7 @@ impl fmt::Display for Span {
 impl fmt::Display for ClockShift {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { '-' } else { '+' };
-        write!(f, "{sign}{}", Span::of_ms(self.0.unsigned_abs()))
+        write!(f, "{sign}{}", Span::from_ms(self.0.unsigned_abs()))
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::mutant_search::find_mutant;
-use crate::seed_runner::{command, quietly};
+use crate::seed_runner::{command_line, without_panic_output};
 use crate::shrink::{replayable_text, shrink};
 use crate::text;
 use crate::world::{Plan, RunMode, World};
@@ -19,8 +19,8 @@ use crate::world::{Plan, RunMode, World};
 pub fn assert_seeds_pass<W: World>(world: &W, seeds: Range<u64>) {
     for seed in seeds {
         let plan = world.draw(seed);
-        if let Some(report) = quietly(|| failure_report(world, &plan)) {
-            let replay = command(world, "replay", &seed.to_string());
+        if let Some(report) = without_panic_output(|| failure_report(world, &plan)) {
+            let replay = command_line(world, "replay", &seed.to_string());
             panic!("seed {seed} failed; if the program has this test's settings, `{replay}` replays it\n{report}");
         }
     }
@@ -37,8 +37,8 @@ pub fn assert_plan_passes<W: World>(world: &W, file: impl AsRef<Path>) {
         Ok(plan) => plan,
         Err(problem) => panic!("{problem}"),
     };
-    if let Some(report) = quietly(|| failure_report(world, &plan)) {
-        panic!("{name} failed; replay it with `{}`\n{report}", command(world, "replay", &name));
+    if let Some(report) = without_panic_output(|| failure_report(world, &plan)) {
+        panic!("{name} failed; replay it with `{}`\n{report}", command_line(world, "replay", &name));
     }
 }
 
@@ -49,7 +49,9 @@ pub fn assert_plan_passes<W: World>(world: &W, file: impl AsRef<Path>) {
 #[track_caller]
 pub fn assert_mutants_caught<W: World>(world: &W, cpu_time: Duration) {
     let is_missed = |name: &&str| {
-        world.with_bug(Some(name)).is_none_or(|mutant| quietly(|| find_mutant(&mutant, 0, cpu_time)).catch.is_none())
+        world
+            .with_bug(Some(name))
+            .is_none_or(|mutant| without_panic_output(|| find_mutant(&mutant, 0, cpu_time)).catch.is_none())
     };
     let missed: Vec<&str> = world.bugs().iter().map(|bug| bug.name).filter(is_missed).collect();
     assert!(missed.is_empty(), "no check caught these mutants within {cpu_time:?}: {}", missed.join(", "));
@@ -58,7 +60,7 @@ pub fn assert_mutants_caught<W: World>(world: &W, cpu_time: Duration) {
 /// The failure of a plan with its explanation, after shrinking. `None` if the plan passes.
 fn failure_report<W: World>(world: &W, plan: &W::Plan) -> Option<String> {
     let failure = world.run(plan, RunMode::Plain).failure?;
-    let mut report = format!("{}\n", failure.sentence(plan.nodes()));
+    let mut report = format!("{}\n", failure.describe(plan.nodes()));
     let Some(shrunk) = shrink(world, plan, world.bound()) else {
         return Some(report + "\nA second run passed, so the system is not deterministic; run `determinism`.");
     };

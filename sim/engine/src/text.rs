@@ -24,8 +24,8 @@ pub fn normalize(text: &str) -> String {
 fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => Err((1, "the file is UTF-32 or not text".into())),
-        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => utf16(bytes, u16::from_be_bytes),
+        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => decode_utf16(bytes, u16::from_be_bytes),
         _ => std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
             let (valid, rest) = bytes.split_at(error.valid_up_to());
             let line = valid.iter().filter(|byte| **byte == b'\n').count() + 1;
@@ -34,7 +34,7 @@ fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
     }
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
+fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
     let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use self::exploration::{Branch, Exploration, Outline};
+use self::exploration::{Branch, Exploration, PlanOutline};
 use crate::failure::Failure;
-use crate::history::{Details, History};
+use crate::history::{History, RunDetails};
 use crate::report::story::{Sentence, story_with_writes};
 use crate::rng::KeyedRng;
 
@@ -77,7 +77,7 @@ pub trait World: Clone + Send + Sync {
     ///
     /// The default records no details, and no history of a reseeded run.
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
-        Inspection::new(self.run(plan, reseed.map_or(RunMode::WithHistory, RunMode::Reseeded)), Details::default())
+        Inspection::new(self.run(plan, reseed.map_or(RunMode::WithHistory, RunMode::Reseeded)), RunDetails::default())
     }
 
     /// Runs a plan for [guided search](crate::search), and records its coverage. Recording must not change the run.
@@ -94,7 +94,7 @@ pub trait World: Clone + Send + Sync {
     /// The default keeps the steps and replaces the seed.
     fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
         let mut plan = from.plan.clone();
-        plan.reseed(from.rng.word() >> 32);
+        plan.reseed(from.rng.to_u64() >> 32);
         Some(plan)
     }
 
@@ -102,9 +102,9 @@ pub trait World: Clone + Send + Sync {
     /// run, and runs the one with the most rare features for its cost.
     ///
     /// The default has no features, so the search runs every plan that it generates.
-    fn outline(&self, plan: &Self::Plan) -> Outline {
+    fn outline(&self, plan: &Self::Plan) -> PlanOutline {
         let _ = plan;
-        Outline::new(1)
+        PlanOutline::new(1)
     }
 
     /// Generates a candidate for a run of the search that branches from no earlier run. The candidates that compete
@@ -113,7 +113,7 @@ pub trait World: Clone + Send + Sync {
     /// The default is the plan that [`World::draw`] generates from a random seed.
     fn candidate(&self, seed: u64, rng: KeyedRng) -> Self::Plan {
         let _ = seed;
-        self.draw(rng.word() >> 32)
+        self.draw(rng.to_u64() >> 32)
     }
 }
 
@@ -124,14 +124,14 @@ pub struct Inspection {
     /// The result, with the history.
     pub verdict: Verdict,
     /// Node states, disk writes and client operations.
-    pub details: Details,
+    pub details: RunDetails,
     /// The events that led to the failure. Empty if the run passed.
     pub story: Vec<Sentence>,
 }
 
 impl Inspection {
     /// Combines the records of a run, and derives the story of its failure from the history and the writes.
-    pub fn new(verdict: Verdict, details: Details) -> Inspection {
+    pub fn new(verdict: Verdict, details: RunDetails) -> Inspection {
         let history = verdict.history.as_deref();
         let story = history.map(|history| story_with_writes(history, &details.writes)).unwrap_or_default();
         Inspection { verdict, details, story }
@@ -251,7 +251,7 @@ pub struct Verdict {
     /// A hash over everything that happened.
     pub trace: [u8; 32],
     /// The amount of work.
-    pub counts: Counts,
+    pub counts: WorkCounts,
     /// The time from the end of all faults until the nodes agreed.
     pub converged_ms: Option<u64>,
     /// How often each rare situation was reached. Those that were not may be left out.
@@ -259,12 +259,12 @@ pub struct Verdict {
     /// Everything that happened, if the run was made with [`RunMode::WithHistory`].
     pub history: Option<Box<History>>,
     /// Every step of the trace, if the run was made with [`RunMode::Stepwise`].
-    pub steps: Vec<Step>,
+    pub steps: Vec<TraceStep>,
 }
 
 /// A step of a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct TraceStep {
     /// What happened, with its time and node.
     pub what: String,
     /// The hash of the trace so far.
@@ -273,7 +273,7 @@ pub struct Step {
 
 /// The amount of work in one run or in several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counts {
+pub struct WorkCounts {
     /// Messages that were delivered.
     pub delivered: u64,
     /// Calls from outside.
@@ -287,9 +287,9 @@ pub struct Counts {
     pub ticks: u64,
 }
 
-impl AddAssign for Counts {
-    fn add_assign(&mut self, other: Counts) {
-        let Counts { delivered, calls, faults, events, ticks } = other;
+impl AddAssign for WorkCounts {
+    fn add_assign(&mut self, other: WorkCounts) {
+        let WorkCounts { delivered, calls, faults, events, ticks } = other;
         self.delivered += delivered;
         self.calls += calls;
         self.faults += faults;

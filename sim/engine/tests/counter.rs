@@ -5,13 +5,13 @@ mod output;
 
 use std::time::Duration;
 
-use symbolon_engine::cli::{CommandStatus, Fuzz};
+use symbolon_engine::cli::{CommandStatus, FuzzCommand};
 use symbolon_engine::cluster::{Cluster, ScriptAction};
 use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::mutant_search::{Detection, find_mutant};
-use symbolon_engine::report::html::{Page, page};
+use symbolon_engine::report::html::{Page, render_page};
 use symbolon_engine::report::story::story;
-use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Plan as _, RunMode, World};
 
@@ -61,13 +61,19 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
     let crash =
         plan.acts.iter().find(|act| matches!(act.deed, ScriptAction::Crash(_))).expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
-    let text = timeline(&history, Detail::Usual);
+    let text = timeline(&history, DetailLevel::Usual);
     let places = ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|words| text.find(words));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{text}");
     let told = story(&history);
     assert!(told.iter().any(|sentence| sentence.text.contains("crash for")), "{told:?}");
-    let shown =
-        page(&Page { title: "A lost sum", about: "", replay: "", weather: &[], history: &history, story: &told });
+    let shown = render_page(&Page {
+        title: "A lost sum",
+        about: "",
+        replay: "",
+        weather: &[],
+        history: &history,
+        story: &told,
+    });
     assert!(shown.contains("crash for"));
     let explained = explain(&world, &plan, ExplainBudget { points: 20, salts: 8 }).expect("it fails again");
     let certain_ms = explained.certain_ms.unwrap_or(explained.failure.at_ms);
@@ -95,14 +101,14 @@ fn invalid_plan_is_rejected_with_its_location() {
     }
 }
 
-/// A test binary has no `replay` command, so `Fuzz::run` must not start it again.
+/// A test binary has no `replay` command, so `FuzzCommand::run` must not start it again.
 #[test]
 fn fuzz_as_a_library_call_reports_a_failure_and_keeps_its_plan() {
     output::capture(|| {
         #[derive(clap::Parser)]
         struct Arguments {
             #[command(flatten)]
-            fuzz: Fuzz,
+            fuzz: FuzzCommand,
         }
         let keep = format!("{}/kept-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
         let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];

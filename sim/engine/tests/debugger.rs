@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_engine::cluster::Script;
-use symbolon_engine::history::{Details, HistoryEvent, HistoryWriter, WriteOutcome};
+use symbolon_engine::history::{HistoryEvent, HistoryWriter, RunDetails, WriteOutcome};
 use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Failure, Inspection, Plan, Reseed, RunMode, Verdict, World, debugger};
 
@@ -63,9 +63,9 @@ impl OneWrite {
             PassCondition::WithoutTheCrash => !crashes,
             other => other == PassCondition::Always,
         };
-        let (mut scribe, mut details) = (HistoryWriter::new(plan.nodes.clone()), Details::default());
+        let (mut scribe, mut details) = (HistoryWriter::new(plan.nodes.clone()), RunDetails::default());
         details.set_state(0, scribe.moment(), vec![(HOSTILE.into(), HOSTILE.into())]);
-        scribe.entry(Some(0), HistoryEvent::Up { kept: true }, Vec::new());
+        scribe.record(Some(0), HistoryEvent::Up { kept: true }, Vec::new());
         let write = details.begin_write(0, scribe.moment(), "vote".into());
         scribe.now_ms = CRASH_MS;
         details.end_write(write, scribe.moment(), if passes { WriteOutcome::Durable } else { WriteOutcome::Lost });
@@ -77,7 +77,7 @@ impl OneWrite {
 
     fn page(&self) -> String {
         let plan = self.draw(0);
-        debugger::page(self, &plan, &self.inspect(&plan, None), HOSTILE)
+        debugger::render_page(self, &plan, &self.inspect(&plan, None), HOSTILE)
     }
 }
 

@@ -9,19 +9,24 @@ use clap::Parser;
 use serde_json::{Value, json};
 use symbolon_engine::cli::{CommandStatus, ExportHistory, UsageError};
 use symbolon_engine::cluster::Script;
-use symbolon_engine::history::{Details, Format, Moment, ReturnBeforeCall, export};
+use symbolon_engine::history::{Format, HistoryPosition, ReturnBeforeCall, RunDetails, export};
 use symbolon_engine::{Bug, Failure, Inspection, KeyedRng, Plan as _, Reseed, RunMode, Verdict, World};
 
-fn at(at_ms: u64, entries: usize, messages: usize) -> Moment {
-    Moment { at_ms, entries, messages }
+fn at(at_ms: u64, entries: usize, messages: usize) -> HistoryPosition {
+    HistoryPosition { at_ms, entries, messages }
 }
 
-fn record(details: &mut Details, input: Value, called: Moment, returned: Option<(Moment, Value)>) {
+fn record(
+    details: &mut RunDetails,
+    input: Value,
+    called: HistoryPosition,
+    returned: Option<(HistoryPosition, Value)>,
+) {
     let operation = details.begin_operation(0, called, input);
     returned.into_iter().for_each(|(at, output)| details.end_operation(operation, at, output));
 }
 
-fn exported(details: &Details, format: Format) -> String {
+fn exported(details: &RunDetails, format: Format) -> String {
     export(&details.operations, &["n1".into()], format).expect("the operations are valid")
 }
 
@@ -34,7 +39,7 @@ struct Interval {
 }
 
 /// Reads a history in which each operation's argument is its index.
-fn intervals(details: &Details, format: Format) -> Vec<Interval> {
+fn intervals(details: &RunDetails, format: Format) -> Vec<Interval> {
     let text = exported(details, format);
     let mut intervals: Vec<_> = details.operations.iter().map(|_| Interval { client: 0, call: 0, end: 0 }).collect();
     if format == Format::Porcupine {
@@ -66,9 +71,9 @@ fn both_formats_keep_exactly_the_real_time_order_and_no_client_has_two_open_oper
     // There are few distinct moments, so many are equal or share a millisecond.
     let moment = |rng: KeyedRng| at(rng.at(0).below(3), rng.at(1).below(2) as usize, rng.at(2).below(2) as usize);
     for seed in 0..50 {
-        let mut details = Details::default();
+        let mut details = RunDetails::default();
         for index in 0..12 {
-            let rng = KeyedRng::of(seed, index);
+            let rng = KeyedRng::new(seed, index);
             let (one, other) = (moment(rng.at(0)), moment(rng.at(1)));
             let returned = (rng.at(2).below(4) > 0).then_some((one.max(other), Value::Null));
             record(&mut details, json!({ "write": index }), one.min(other), returned);
@@ -94,7 +99,7 @@ fn both_formats_keep_exactly_the_real_time_order_and_no_client_has_two_open_oper
 
 #[test]
 fn a_missing_response_differs_from_null_and_its_client_is_not_reused() {
-    let mut details = Details::default();
+    let mut details = RunDetails::default();
     record(&mut details, json!({ "write": u64::MAX }), at(1, 0, 0), None);
     record(&mut details, json!("read"), at(2, 1, 0), Some((at(5, 1, 2), Value::Null)));
     record(&mut details, json!("read"), at(5, 2, 2), Some((at(5, 3, 2), json!(u64::MAX))));
@@ -129,7 +134,7 @@ fn jepsen_completions_have_the_function_and_value_that_models_expect() {
         (json!("read"), json!("\"\\\n\r\t\u{8}/é😀"), r#":read, :value "\"\\\n\r\t\u0008/\u00e9\ud83d\ude00""#),
     ];
     for (input, output, expected) in cases {
-        let mut details = Details::default();
+        let mut details = RunDetails::default();
         record(&mut details, input, at(0, 0, 0), Some((at(0, 0, 0), output)));
         let text = exported(&details, Format::Jepsen);
         assert!(text.ends_with(&format!(":type :ok, :process 0, :f {expected}, :node \"n1\"}}\n")), "{text}");
@@ -138,7 +143,7 @@ fn jepsen_completions_have_the_function_and_value_that_models_expect() {
 
 #[test]
 fn a_response_before_its_request_is_an_error() {
-    let mut details = Details::default();
+    let mut details = RunDetails::default();
     record(&mut details, json!("read"), at(1, 0, 0), None);
     record(&mut details, json!("read"), at(1, 1, 0), Some((at(1, 0, 0), Value::Null)));
     assert_eq!(export(&details.operations, &[], Format::Porcupine), Err(ReturnBeforeCall(1)));
@@ -187,7 +192,7 @@ impl World for Recorder {
     }
 
     fn inspect(&self, plan: &Script<u8>, _: Option<Reseed>) -> Inspection {
-        let mut details = Details::default();
+        let mut details = RunDetails::default();
         if plan.seed < 100 {
             record(&mut details, json!({ "write": plan.seed }), at(0, 0, 0), None);
         }

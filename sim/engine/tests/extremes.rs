@@ -184,7 +184,7 @@ fn the_time_to_leave_a_rejected_state_grows_with_the_settings() {
     for (recovery_ticks, deadline_ms, stable_ms) in [(150, 120_000, 1000), (140, 30_000, 10_000)] {
         let world =
             Simulation::new(TickerConfig { recovery_ticks, ..TickerConfig::default() }).with_liveness(|liveness| {
-                (liveness.deadline, liveness.stable_for) = (Span::of_ms(deadline_ms), Span::of_ms(stable_ms));
+                (liveness.deadline, liveness.stable_for) = (Span::from_ms(deadline_ms), Span::from_ms(stable_ms));
             });
         assert_eq!(world.run(&plan("1s", &[]), RunMode::Plain).failure, None, "{recovery_ticks}");
     }
@@ -192,7 +192,7 @@ fn the_time_to_leave_a_rejected_state_grows_with_the_settings() {
 
 #[test]
 fn extreme_settings_give_valid_plans_that_pass() {
-    let (zero, forever) = (Span::of_ms(0), Span::of_ms(u64::MAX));
+    let (zero, forever) = (Span::from_ms(0), Span::from_ms(u64::MAX));
     let world = || Simulation::new(TickerConfig::default());
     let passing = [
         world().with_liveness(|liveness| (liveness.deadline, liveness.retry) = (forever, forever)),
@@ -216,7 +216,7 @@ fn extreme_settings_give_valid_plans_that_pass() {
 fn the_explanation_of_a_run_that_is_too_long_to_record_says_so() {
     let world =
         Simulation::new(TickerConfig { pings: 1700, recovery_ticks: u64::MAX / 2, ..TickerConfig::default() })
-            .with_liveness(|liveness| liveness.stable_for = Span::of_ms(0));
+            .with_liveness(|liveness| liveness.stable_for = Span::from_ms(0));
     let run = world.inspect(&plan("1s", &[]), None);
     assert!(run.verdict.history.unwrap().left_out > 0);
     assert!(run.story.iter().any(|sentence| sentence.text.contains("incomplete")), "{:#?}", run.story);
@@ -226,7 +226,7 @@ fn the_explanation_of_a_run_that_is_too_long_to_record_says_so() {
 fn a_large_cluster_records_fewer_entries() {
     let mut scribe = HistoryWriter::new(vec![String::new(); 1000]);
     for _ in 0..20_001 {
-        scribe.entry(None, HistoryEvent::Heal, Vec::new());
+        scribe.record(None, HistoryEvent::Heal, Vec::new());
     }
     assert_eq!((scribe.history.entries.len(), scribe.history.left_out), (20_000, 1));
 }

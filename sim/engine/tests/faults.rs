@@ -9,7 +9,7 @@ use symbolon_engine::faults::{
 };
 
 fn rngs(count: u64) -> impl Iterator<Item = KeyedRng> {
-    (0..count).map(|seed| KeyedRng::of(seed, 0))
+    (0..count).map(|seed| KeyedRng::new(seed, 0))
 }
 
 fn queue_of(writes: &[u8]) -> WriteQueue<u8> {
@@ -19,7 +19,7 @@ fn queue_of(writes: &[u8]) -> WriteQueue<u8> {
 }
 
 fn begin(queue: &mut WriteQueue<u8>) -> Option<u64> {
-    queue.begin_commit(KeyedRng::of(0, 0), (1, 2)).map(|commit| commit.number)
+    queue.begin_commit(KeyedRng::new(0, 0), (1, 2)).map(|commit| commit.number)
 }
 
 #[test]
@@ -28,10 +28,10 @@ fn a_link_works_again_when_its_last_fault_ends() {
     faults.add(&isolate(0, 3));
     faults.add(&[(0, 1)]);
     faults.remove(&isolate(0, 3));
-    assert_eq!([(0, 1), (1, 0), (0, 2)].map(|link| faults.has(link)), [true, false, false]);
-    assert_eq!([0, 1, 2].map(|node| faults.touches(node)), [true, true, false]);
+    assert_eq!([(0, 1), (1, 0), (0, 2)].map(|link| faults.has_fault(link)), [true, false, false]);
+    assert_eq!([0, 1, 2].map(|node| faults.affects_node(node)), [true, true, false]);
     faults.remove(&[(0, 1), (0, 1)]);
-    assert!(!faults.touches(0));
+    assert!(!faults.affects_node(0));
 }
 
 #[test]
@@ -65,14 +65,15 @@ fn messages_follow_their_rates_until_the_network_heals() {
         loss_permille: 300,
         duplicate_permille: 500,
     };
-    let drawn: Vec<_> = rngs(2000).map(|rng| rates.draw(rng)).collect();
+    let drawn: Vec<_> = rngs(2000).map(|rng| rates.generate(rng)).collect();
     assert!(drawn.iter().all(|it| (2..=1004).contains(&it.delay_ms) && it.duplicate_after_ms < Some(200)));
     assert!(drawn.iter().filter(|it| it.delay_ms > 4).count().abs_diff(200) < 50);
     assert!(drawn.iter().filter(|it| it.lost).count().abs_diff(600) < 80);
     assert!(drawn.iter().filter(|it| it.duplicate_after_ms.is_some()).count().abs_diff(1000) < 80);
 
-    let healed =
-        rngs(200).map(|rng| rates.healed().draw(rng)).map(|it| (it.delay_ms, it.lost, it.duplicate_after_ms));
+    let healed = rngs(200)
+        .map(|rng| rates.without_faults().generate(rng))
+        .map(|it| (it.delay_ms, it.lost, it.duplicate_after_ms));
     assert_eq!(BTreeSet::from_iter(healed), [2, 3, 4].map(|delay_ms| (delay_ms, false, None)).into());
 }
 
@@ -84,7 +85,10 @@ fn only_the_latest_clock_fault_can_end_and_offset_and_drift_remain() {
     assert_eq!((clock.read(1000), clock.read(2000)), (0, 100));
     let freeze = clock.freeze(2000);
     assert!(!clock.end_fault(Some(step)));
-    assert_eq!((clock.read(9000), clock.time_of(100, 9000), clock.time_of(101, 9000)), (100, Some(9000), None));
+    assert_eq!(
+        (clock.read(9000), clock.time_of_reading(100, 9000), clock.time_of_reading(101, 9000)),
+        (100, Some(9000), None)
+    );
     assert!(clock.end_fault(Some(freeze)));
     assert_eq!(clock.read(10_000), 15_900);
     assert!(!clock.end_fault(None));
@@ -97,21 +101,21 @@ fn time_of_returns_the_first_time_with_that_reading() {
             let clock = Clock::new(100, offset_ms, drift_ppm);
             for reading_ms in (0..200).step_by(7) {
                 let first = (10..).find(|at_ms| clock.read(*at_ms) >= reading_ms);
-                assert_eq!(clock.time_of(reading_ms, 10), first, "{clock:?} at {reading_ms}");
+                assert_eq!(clock.time_of_reading(reading_ms, 10), first, "{clock:?} at {reading_ms}");
             }
         }
     }
-    assert_eq!(Clock::new(0, 0, -1_000_000).time_of(1, 0), None);
-    assert_eq!(Clock::new(0, 0, -1).time_of(u64::MAX, 0), None);
+    assert_eq!(Clock::new(0, 0, -1_000_000).time_of_reading(1, 0), None);
+    assert_eq!(Clock::new(0, 0, -1).time_of_reading(u64::MAX, 0), None);
     assert_eq!(Clock::new(1, i64::MAX, i64::MAX).read(u64::MAX), u64::MAX);
 }
 
 #[test]
 fn a_process_resumes_when_its_last_pause_ends() {
     let mut pause = Pause::default();
-    assert_eq!(pause.admit('a'), Some('a'));
+    assert_eq!(pause.queue_if_paused('a'), Some('a'));
     let (first, second) = (pause.begin(), pause.begin());
-    assert_eq!((pause.admit('b'), pause.end(second), pause.admit('c')), (None, None, None));
+    assert_eq!((pause.queue_if_paused('b'), pause.end(second), pause.queue_if_paused('c')), (None, None, None));
     assert_eq!(pause.end(first), Some(vec!['b', 'c']));
     assert_eq!((pause.is_paused(), pause.end_all(), pause.count()), (false, None, 2));
 }
@@ -120,7 +124,7 @@ fn a_process_resumes_when_its_last_pause_ends() {
 fn the_end_of_a_pause_from_before_a_crash_is_ignored() {
     let mut pause = Pause::default();
     let old = pause.begin();
-    assert_eq!((pause.admit('a'), pause.end_all()), (None, Some(vec!['a'])));
+    assert_eq!((pause.queue_if_paused('a'), pause.end_all()), (None, Some(vec!['a'])));
     let new = pause.begin();
     assert_eq!((pause.end(old), pause.end(new)), (None, Some(vec![])));
 }
@@ -179,7 +183,7 @@ fn a_crash_cancels_the_commit_in_progress_and_a_planned_failure() {
     let mut queue = queue_of(&[1]);
     queue.fails = true;
     begin(&mut queue);
-    queue.crash(KeyedRng::of(0, 0), 0);
+    queue.crash(KeyedRng::new(0, 0), 0);
     queue.push(2);
     assert_eq!(queue.finish_commit(1), None);
     assert_eq!((begin(&mut queue), queue.finish_commit(1)), (Some(2), None));
@@ -194,7 +198,7 @@ fn a_backup_survives_the_loss_of_the_disk() {
     store.data.push(2);
     assert!(!store.has_backup("other") && !store.restore("other"));
     assert_eq!(store.data, [1, 2]);
-    store.lose();
+    store.wipe();
     assert!(store.data.is_empty());
     assert!(store.has_backup("old") && store.restore("old"));
     assert_eq!(store.data, [1]);

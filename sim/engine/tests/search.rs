@@ -5,7 +5,7 @@ mod output;
 use std::time::Duration;
 
 use clap::Parser;
-use symbolon_engine::cli::{CommandStatus, Search};
+use symbolon_engine::cli::{CommandStatus, SearchCommand};
 use symbolon_engine::cluster::Script;
 use symbolon_engine::search::{self, Branch, Exploration, Explorer};
 use symbolon_engine::{Bug, Failure, Plan as _, RunMode, Verdict, World};
@@ -62,7 +62,7 @@ impl World for Lock {
     fn explore(&self, plan: &Script<u8>) -> Exploration {
         let mut exploration = Exploration::from_verdict(self.run(plan, RunMode::Plain));
         if self.has_coverage {
-            (0..=right_digits(plan)).for_each(|digits| exploration.reach(digits, digits));
+            (0..=right_digits(plan)).for_each(|digits| exploration.record_point(digits, digits));
         }
         exploration
     }
@@ -97,7 +97,7 @@ fn the_start_determines_the_plans() {
 
 #[test]
 fn a_search_around_a_scenario_runs_the_scenario_first() {
-    let (plan, verdict) = Explorer::around(&LOCK, 0, LOCK.draw(COMBINATION)).run_next();
+    let (plan, verdict) = Explorer::from_scenario(&LOCK, 0, LOCK.draw(COMBINATION)).run_next();
     assert!(plan.seed == COMBINATION && verdict.failure.is_some());
 }
 
@@ -115,7 +115,7 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
         #[derive(Parser)]
         struct Arguments {
             #[command(flatten)]
-            search: Search,
+            search: SearchCommand,
         }
         let dir = tempfile::tempdir().expect("a temporary directory");
         let search = |lock: &Lock, runs: &str| {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use symbolon_engine::cluster::{
-    Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, Scheduled, Simulation, System,
+    Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, ScheduledStep, Simulation, System,
 };
 use symbolon_engine::history::{DeliveryOutcome, History, LossReason, WriteOutcome};
 use symbolon_engine::testing::{assert_mutants_caught, assert_seeds_pass};
@@ -444,7 +444,7 @@ fn a_system_without_clients_gets_no_requests_and_its_plans_can_be_saved() {
 
 #[test]
 fn a_plan_keeps_requests_with_any_64_bit_number() {
-    let step = Scheduled::new(Span::of_ms(1), Some("n1"), Action::Call(counter::CounterRequest::Add(u64::MAX)));
+    let step = ScheduledStep::new(Span::from_ms(1), Some("n1"), Action::Call(counter::CounterRequest::Add(u64::MAX)));
     let mut plan = Simulation::new(counter::Counters).draw(u64::MAX);
     plan.steps = vec![step];
     assert_eq!(Plan::read("plan.toml", &plan.text()), Ok(plan));

@@ -14,7 +14,7 @@ use super::pages::{TEAM, USERS_PER_APP, get, login_name, populate};
 use crate::client::api::Session;
 use crate::client::http::HttpRequest;
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::numbers::quantile;
 use crate::report::print_note;
 
@@ -23,20 +23,20 @@ const GOAL_MS: f64 = 100.0;
 const GOAL_MIB: f64 = 16.0;
 /// The period that the log covers.
 const PERIOD_MS: u64 = 300 * 86_400_000;
-const BULK: &str = "/ui/bulk";
+const BULK_PATH: &str = "/ui/bulk";
 const INDEX_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
-    let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
+    let mut cluster = Cluster::create_files(&ClusterLayout { tls: false, ..ClusterLayout::with_nodes(1) }).await?;
     cluster.start().await?;
     let (node, now) =
         (&cluster.nodes()[0], Wall::from_seconds(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs()));
     print_note(&format!("creating {} users …", config.page_users));
     let admin = node.api.login(USER, PASSWORD).await?;
     let app = populate(&node.api, &admin, config.page_users, config.page_users.div_ceil(USERS_PER_APP)).await?;
-    let pages = pages(config, &app, now);
+    let pages = pages_to_measure(config, &app, now);
     node.stop().await?;
-    let (_, short_mib) = visit(&cluster, &pages, config.visits / 10).await?;
+    let (_, short_mib) = measure_pages(&cluster, &pages, config.visits / 10).await?;
 
     print_note(&format!("adding {} audit entries …", config.audit_entries));
     node.stop().await?;
@@ -44,7 +44,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let transaction = database.transaction()?;
     for number in 0..config.audit_entries {
         let insert = "INSERT INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)";
-        transaction.prepare_cached(insert)?.execute(entry(config, &app, now, number))?;
+        transaction.prepare_cached(insert)?.execute(generate_entry(config, &app, now, number))?;
     }
     transaction.commit()?;
     database.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)")?;
@@ -62,14 +62,14 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     node.stop().await?;
     drop(database);
 
-    let (mut figures, long_mib) = visit(&cluster, &pages, config.visits).await?;
-    cluster.end().await?;
+    let (mut figures, long_mib) = measure_pages(&cluster, &pages, config.visits).await?;
+    cluster.stop_all().await?;
     figures.extend([indexing, Figure::new("audit.resident", long_mib, "MiB")]);
     figures.push(Figure::new("audit.resident.growth", long_mib - short_mib, "MiB").with_goal(Goal::AtMost(GOAL_MIB)));
     Ok(figures)
 }
 
-fn pages(config: &BenchConfig, app: &str, now: Wall) -> Vec<(&'static str, String)> {
+fn pages_to_measure(config: &BenchConfig, app: &str, now: Wall) -> Vec<(&'static str, String)> {
     let (user, midway_ms) = (login_name(config.page_users / 2 + 7), now.0 - PERIOD_MS / 2);
     vec![
         ("latest", "/ui/audit".to_owned()),
@@ -88,7 +88,7 @@ fn pages(config: &BenchConfig, app: &str, now: Wall) -> Vec<(&'static str, Strin
         ("people.not_set_up", "/ui/people?state=not-set-up".to_owned()),
         ("people.no_second_factor", "/ui/people?state=no-second-factor".to_owned()),
         ("people.inactive", "/ui/people?state=inactive-90".to_owned()),
-        ("bulk", BULK.to_owned()),
+        ("bulk", BULK_PATH.to_owned()),
         ("access", "/ui/access".to_owned()),
         ("access.roles", "/ui/access/roles".to_owned()),
         ("offboardings", "/ui/access/offboardings".to_owned()),
@@ -98,7 +98,7 @@ fn pages(config: &BenchConfig, app: &str, now: Wall) -> Vec<(&'static str, Strin
 }
 
 /// Starts the node and requests each page. Returns the response times, and the resident memory in MiB.
-async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Result<(Vec<Figure>, f64)> {
+async fn measure_pages(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Result<(Vec<Figure>, f64)> {
     cluster.restart(0).await?;
     let (node, mut figures) = (&cluster.nodes()[0], Vec::new());
     let admin = node.api.login(USER, PASSWORD).await?;
@@ -108,7 +108,7 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
         for _ in 0..visits {
             let begin = Instant::now();
             match path.as_str() {
-                BULK => ensure!(node.api.http().send(&bulk).await?.status.is_success(), "{path} failed"),
+                BULK_PATH => ensure!(node.api.http().send(&bulk).await?.status.is_success(), "{path} failed"),
                 _ => drop(get(&node.api, &admin, path).await?),
             }
             times_us.push(u32::try_from(begin.elapsed().as_micros())?);
@@ -117,7 +117,7 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
         let p99_ms = f64::from(quantile(&times_us, 0.99).unwrap_or_default()) / 1000.0;
         figures.push(Figure::new(format!("audit.{name}.p99"), p99_ms, "ms").with_goal(Goal::AtMost(GOAL_MS)));
     }
-    let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
+    let resident = proc::resident_bytes(node.pid().await?).context("cannot read the node's memory usage")?;
     Ok((figures, resident as f64 / f64::from(1 << 20)))
 }
 
@@ -127,7 +127,7 @@ fn bulk_request(admin: &Session, list: &str) -> HttpRequest {
     let form = users.fold("action=disable".to_owned(), |form, user| form + "&user=" + user);
     HttpRequest {
         method: Method::POST,
-        path: BULK.to_owned(),
+        path: BULK_PATH.to_owned(),
         cookie: Some(admin.cookie.clone()),
         headers: vec![("sec-fetch-site", "same-origin".to_owned())],
         body: Some(("application/x-www-form-urlencoded", form.into_bytes())),
@@ -136,7 +136,7 @@ fn bulk_request(admin: &Session, list: &str) -> HttpRequest {
 }
 
 /// Half of the entries are a peer's changes that arrive up to an hour late. The others are tokens and sign-ins.
-fn entry(config: &BenchConfig, app: &str, now: Wall, number: u64) -> (i64, Vec<u8>, Option<[u8; 16]>) {
+fn generate_entry(config: &BenchConfig, app: &str, now: Wall, number: u64) -> (i64, Vec<u8>, Option<[u8; 16]>) {
     let index = number * 7919 % config.page_users;
     let (user, id, peer) = (login_name(index), format!("{number:032x}"), "5f".repeat(16));
     let (mut at_ms, visitor) =

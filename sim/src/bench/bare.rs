@@ -117,7 +117,7 @@ async fn token(
     if form.grant_type != "client_credentials" {
         return Err(StatusCode::BAD_REQUEST);
     }
-    let access_token = issue(&keys, &client).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
+    let access_token = issue_token(&keys, &client).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     let reply = TokenReply { access_token, token_type: "Bearer", expires_in: 600 };
     Ok(([(header::CACHE_CONTROL, "no-store")], axum::Json(reply)))
 }
@@ -144,7 +144,7 @@ pub(super) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A signed token for this client.
-pub(super) fn issue(keys: &BareKeys, client: &str) -> Option<String> {
+pub(super) fn issue_token(keys: &BareKeys, client: &str) -> Option<String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let mut jti = [0; 16];
     aws_lc_rs::rand::fill(&mut jti).ok()?;

@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::bare::{BareKeys, basic_client_id, issue};
+use super::bare::{BareKeys, basic_client_id, issue_token};
 
 struct FlowState {
     keys: BareKeys,
@@ -123,9 +123,9 @@ async fn authorize(
     Query(request): Query<AuthorizationRequest>,
 ) -> Result<impl IntoResponse, StatusCode> {
     let cookie = headers.get(header::COOKIE).and_then(|cookie| cookie.to_str().ok()?.strip_prefix("session="));
-    let mut person = cookie.and_then(|session| flow.decrypt(session)).ok_or(StatusCode::UNAUTHORIZED)?;
-    person.extend_from_slice(request.code_challenge.as_bytes());
-    let code = flow.sign_and_encrypt(&person).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
+    let mut user = cookie.and_then(|session| flow.decrypt(session)).ok_or(StatusCode::UNAUTHORIZED)?;
+    user.extend_from_slice(request.code_challenge.as_bytes());
+    let code = flow.sign_and_encrypt(&user).ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok((StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}?code={code}", request.redirect_uri))]))
 }
 
@@ -137,22 +137,22 @@ async fn token(
     let request: TokenRequest = serde_urlencoded::from_bytes(&body).map_err(|_| StatusCode::BAD_REQUEST)?;
     let client = basic_client_id(&headers).ok_or(StatusCode::UNAUTHORIZED)?;
     let encrypted = request.code.as_ref().or(request.refresh_token.as_ref()).ok_or(StatusCode::BAD_REQUEST)?;
-    let person = flow.decrypt(encrypted).ok_or(StatusCode::BAD_REQUEST)?;
+    let user = flow.decrypt(encrypted).ok_or(StatusCode::BAD_REQUEST)?;
     let mut refresh_token = None;
     if let Some(code) = request.code {
-        let challenge = symbolon_core::oauth::challenge(&request.code_verifier.unwrap_or_default());
-        if !person.ends_with(challenge.as_bytes()) {
+        let challenge = symbolon_core::oauth::pkce_challenge(&request.code_verifier.unwrap_or_default());
+        if !user.ends_with(challenge.as_bytes()) {
             return Err(StatusCode::BAD_REQUEST);
         }
         let (written, wait) = oneshot::channel();
         flow.redeemed.send((code, written)).map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
         wait.await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
-        refresh_token = flow.sign_and_encrypt(&person);
+        refresh_token = flow.sign_and_encrypt(&user);
     }
     let granted = || {
-        let [access_token, id_token] = [issue(&flow.keys, &client)?, issue(&flow.keys, &client)?];
-        let person = flow.encrypt(&person)?;
-        Some(FlowReply { access_token, id_token, refresh_token, person, token_type: "Bearer", expires_in: 600 })
+        let [access_token, id_token] = [issue_token(&flow.keys, &client)?, issue_token(&flow.keys, &client)?];
+        let user = flow.encrypt(&user)?;
+        Some(FlowReply { access_token, id_token, refresh_token, person: user, token_type: "Bearer", expires_in: 600 })
     };
     let reply = granted().ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::CACHE_CONTROL, "no-store")], axum::Json(reply)))

@@ -1,4 +1,4 @@
-//! A measured figure, the reference that it is compared with, and the table that shows both.
+//! Benchmark results: each measured value, the baseline that it is compared with, and the table that shows both.
 
 use std::io::{self, Write as _};
 
@@ -54,17 +54,17 @@ impl Figure {
         self
     }
 
-    fn verdict(&self) -> String {
+    fn format_goal(&self) -> String {
         let measured = if self.ceiling.is_some() { self.ratio } else { Some(self.value) };
         match (self.wanted, measured) {
-            (Some(Goal::AtLeast(bound)), Some(measured)) => format!("{} ≥ {bound}", mark(measured >= bound)),
-            (Some(Goal::AtMost(bound)), Some(measured)) => format!("{} ≤ {bound}", mark(measured <= bound)),
+            (Some(Goal::AtLeast(bound)), Some(measured)) => format!("{} ≥ {bound}", pass_symbol(measured >= bound)),
+            (Some(Goal::AtMost(bound)), Some(measured)) => format!("{} ≤ {bound}", pass_symbol(measured <= bound)),
             (Some(_) | None, _) => String::new(),
         }
     }
 }
 
-fn mark(good: bool) -> char {
+fn pass_symbol(good: bool) -> char {
     if good { '✓' } else { '✗' }
 }
 
@@ -77,17 +77,20 @@ pub fn print(figures: &[Figure]) -> io::Result<()> {
     let head = format!("{:<width$}  {:>12} {:<6} {:>12}  {:>6}  target", "figure", "value", "unit", "bare", "ratio");
     writeln!(out(), "\n{head}")?;
     for figure in figures {
-        let bare = figure.ceiling.as_ref().map(|ceiling| number(ceiling.value)).unwrap_or_default();
+        let bare = figure.ceiling.as_ref().map(|ceiling| format_number(ceiling.value)).unwrap_or_default();
         let ratio = figure.ratio.map(|ratio| format!("{ratio:.2}")).unwrap_or_default();
-        let (value, unit) = (number(figure.value), figure.unit);
-        let line =
-            format!("{:<width$}  {value:>12} {unit:<6} {bare:>12}  {ratio:>6}  {}", figure.name, figure.verdict());
+        let (value, unit) = (format_number(figure.value), figure.unit);
+        let line = format!(
+            "{:<width$}  {value:>12} {unit:<6} {bare:>12}  {ratio:>6}  {}",
+            figure.name,
+            figure.format_goal()
+        );
         writeln!(out(), "{}", line.trim_end())?;
     }
     Ok(())
 }
 
-fn number(value: f64) -> String {
+fn format_number(value: f64) -> String {
     match value.abs() {
         small if small < 10.0 => format!("{value:.2}"),
         medium if medium < 1000.0 => format!("{value:.1}"),

@@ -15,8 +15,8 @@ use super::tokens::{bare_client, launch_bare};
 use crate::client::api::{Api, Client, Session};
 use crate::client::{CallResult, redemption_form, refresh_form};
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::dial::{Trust, loopback};
-use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::live::dial::{TlsTrust, loopback_client};
+use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::plan::action::{Auth, Authorize, CreateClient};
 
 /// The number of users, each with one connection. A single user would be signed out after 16,384 codes.
@@ -45,37 +45,39 @@ struct FlowCost {
 
 /// Measures the node and the bare handlers in turns, and compares them.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
-    let mut cluster = Cluster::lay_out(&Layout::of(1)).await?;
+    let mut cluster = Cluster::create_files(&ClusterLayout::with_nodes(1)).await?;
     cluster.start().await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let mut ours =
-        FlowServer { pid: node.pid().await?, users: sign_in(&node.api, register(&node.api).await?).await? };
+        FlowServer { pid: node.pid().await?, users: sign_in(&node.api, add_users_and_app(&node.api).await?).await? };
     let dir = cluster.dir().to_str().context("the directory path is not valid UTF-8")?;
     let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
-    let trust = Trust::pinned(CertificateDer::from_pem_file(
+    let trust = TlsTrust::pinned(CertificateDer::from_pem_file(
         cluster.ca_file().context("the cluster has no CA certificate")?,
     )?)?;
-    let mut bare =
-        FlowServer { pid: process.pid(), users: sign_in(&Api::new(loopback(port, trust)), bare_client()).await? };
+    let mut bare = FlowServer {
+        pid: process.pid(),
+        users: sign_in(&Api::new(loopback_client(port, trust)), bare_client()).await?,
+    };
     let mut figures = Vec::new();
     for (name, is_refresh, goal) in [("code_flow", false, Some(Goal::AtMost(1.6))), ("refresh", true, None)] {
         let (mut our_sum, mut bare_sum) = (FlowCost::default(), FlowCost::default());
         for turn in 0..config.slices * 2 {
             let (side, sum) =
                 if turn % 4 == 0 || turn % 4 == 3 { (&mut bare, &mut bare_sum) } else { (&mut ours, &mut our_sum) };
-            side.slice(is_refresh, config.slice, sum).await?;
+            side.run_load_slice(is_refresh, config.slice, sum).await?;
         }
         let cpu = Figure::new(format!("{name}.cpu"), our_sum.cpu_us(), "µs");
         let cpu = cpu.with_baseline(format!("bare.{name}.cpu"), bare_sum.cpu_us());
         figures.push(Figure { wanted: goal, ..cpu });
     }
     process.stop().await?;
-    cluster.end().await?;
+    cluster.stop_all().await?;
     Ok(figures)
 }
 
 /// Adds the users and the app to the node.
-async fn register(api: &Api) -> Result<Client> {
+async fn add_users_and_app(api: &Api) -> Result<Client> {
     let admin = api.login(USER, PASSWORD).await?;
     for number in 0..USER_COUNT {
         api.add_user(&admin, &name(number), Some(PASSWORD), false).await?;
@@ -99,8 +101,8 @@ fn name(number: usize) -> String {
 
 impl FlowServer {
     /// Requests tokens for all users concurrently and repeatedly, for the given duration.
-    async fn slice(&mut self, by_refresh: bool, duration: Duration, sum: &mut FlowCost) -> Result<()> {
-        let cpu = || proc::cpu(self.pid).context("cannot read the server's CPU time");
+    async fn run_load_slice(&mut self, by_refresh: bool, duration: Duration, sum: &mut FlowCost) -> Result<()> {
+        let cpu = || proc::cpu_time(self.pid).context("cannot read the server's CPU time");
         let (before, until) = (cpu()?, Instant::now() + duration);
         let mut tasks = JoinSet::new();
         for mut user in self.users.drain(..) {
@@ -140,7 +142,8 @@ impl FlowUser {
             code = self.api.authorize(&self.app, &self.session, &request).await?;
             redemption_form(&code)
         };
-        let CallResult::Tokens { refresh, id: Some(_), .. } = self.api.tokens(&self.app, form).await? else {
+        let CallResult::Tokens { refresh, id: Some(_), .. } = self.api.request_user_tokens(&self.app, form).await?
+        else {
             bail!("the response contains no ID token");
         };
         self.refresh = refresh.unwrap_or_else(|| std::mem::take(&mut self.refresh));

@@ -19,9 +19,9 @@ use super::tokens::{LoadTarget, LoadTotals, launch_bare};
 use crate::client::api::Api;
 use crate::client::http::{HttpRequest, Reply};
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::{Cluster, Layout};
+use crate::modes::live::{Cluster, ClusterLayout};
 
-const CHECK: &str = "/forward-auth/app0/check";
+const CHECK_PATH: &str = "/forward-auth/app0/check";
 const COOKIE: &str = "__Host-symbolon_site=";
 const APPS: usize = 100;
 const GROUPS: [&str; 5] = ["engineering", "family", "media", "on-call", "staff"];
@@ -47,21 +47,23 @@ const HEADERS: [(&str, &str); 14] = [
 
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let workers = std::thread::available_parallelism()?.get();
-    let mut cluster = Cluster::lay_out(&Layout { tls: false, workers: Some(workers), ..Layout::of(1) }).await?;
+    let mut cluster =
+        Cluster::create_files(&ClusterLayout { tls: false, workers: Some(workers), ..ClusterLayout::with_nodes(1) })
+            .await?;
     cluster.start().await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let cookie = sign_in(&node.api).await?;
     let (process, port) = launch_bare(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
     let mut sides = [
-        (LoadTarget::new(node.port, node.pid().await?), request(&cookie), LoadTotals::default()),
-        (LoadTarget::new(port, process.pid()), request(&bare_cookie(cookie.len())?), LoadTotals::default()),
+        (LoadTarget::new(node.port, node.pid().await?), build_request(&cookie), LoadTotals::default()),
+        (LoadTarget::new(port, process.pid()), build_request(&bare_cookie(cookie.len())?), LoadTotals::default()),
     ];
     for turn in 0..config.slices * 2 {
         let (side, request, sum) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
-        sum.slice(side, request, config.slice).await?;
+        sum.measure_slice(side, request, config.slice).await?;
     }
     process.stop().await?;
-    cluster.end().await?;
+    cluster.stop_all().await?;
     let [(.., ours), (.., bare)] = sides;
     let cpu =
         Figure::new("forward_auth.cpu", ours.cpu_us(), "µs").with_baseline("bare.forward_auth.cpu", bare.cpu_us());
@@ -92,7 +94,7 @@ async fn sign_in(api: &Api) -> Result<String> {
         let headers = HEADERS.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
         api.http().send(&HttpRequest { path, cookie, headers, ..HttpRequest::default() }).await
     };
-    let started = send(CHECK.to_owned(), None).await?;
+    let started = send(CHECK_PATH.to_owned(), None).await?;
     let authorized = send(next_path(&started)?, Some(session.cookie)).await?;
     first_cookie(&send(next_path(&authorized)?, Some(first_cookie(&started)?)).await?)
 }
@@ -107,9 +109,10 @@ fn first_cookie(reply: &Reply) -> Result<String> {
     Ok(cookie.to_str()?.split(';').next().unwrap_or_default().to_owned())
 }
 
-fn request(cookie: &str) -> Vec<u8> {
+fn build_request(cookie: &str) -> Vec<u8> {
     let headers: String = HEADERS.iter().flat_map(|(name, value)| [*name, ": ", *value, "\r\n"]).collect();
-    format!("GET {CHECK} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n").into_bytes()
+    format!("GET {CHECK_PATH} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n")
+        .into_bytes()
 }
 
 fn bare_key() -> Result<LessSafeKey> {
@@ -131,7 +134,7 @@ pub(super) fn bare_routes() -> Result<Router> {
     let check = |State(key): State<Arc<LessSafeKey>>, request: Request| async move {
         bare_user(&key, &request).map(|user| [("remote-user", user)]).ok_or(StatusCode::UNAUTHORIZED)
     };
-    Ok(Router::new().route(CHECK, get(check)).with_state(Arc::new(bare_key()?)))
+    Ok(Router::new().route(CHECK_PATH, get(check)).with_state(Arc::new(bare_key()?)))
 }
 
 fn bare_user(key: &LessSafeKey, request: &Request) -> Option<HeaderValue> {

@@ -10,7 +10,7 @@ use super::figure::Figure;
 use super::{BenchConfig, consenting_request, replication, run_concurrently};
 use crate::client::api::{Api, Client, GossipStats, Session};
 use crate::client::{CallResult, redemption_form, refresh_form};
-use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::numbers::quantile;
 use crate::plan::action::{Auth, CreateClient};
 use crate::report::print_note;
@@ -24,7 +24,7 @@ const TIMED_USERS: usize = 2;
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A signed-in user, and the app's latest refresh token for that user.
-struct GrantHolder {
+struct GrantClient {
     api: Api,
     client: Arc<Client>,
     session: Session,
@@ -33,22 +33,22 @@ struct GrantHolder {
 
 /// Measures two nodes at each of these numbers of open grants.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
-    let layout = Layout { tls: false, ..Layout::of(2) };
-    let mut cluster = Cluster::lay_out(&layout).await?;
+    let layout = ClusterLayout { tls: false, ..ClusterLayout::with_nodes(2) };
+    let mut cluster = Cluster::create_files(&layout).await?;
     cluster.start().await?;
-    let admins = cluster.join().await?;
+    let admins = cluster.bootstrap().await?;
     let mut users = sign_in(&cluster, &admins[0]).await?;
     replication::await_convergence(&cluster, &admins, REPLICATION_TIMEOUT).await?;
     let (mut figures, mut open) = (Vec::new(), 0);
     for wanted in config.grants {
         print_note(&format!("measuring {wanted} active grants …"));
-        let before = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
+        let before = GossipStats::from_json(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let (begin, added) = (Instant::now(), wanted - open);
         users = run_concurrently(USER_COUNT, users, |user| user.open_grants(added / USER_COUNT)).await?;
         let opened_per_s = added as f64 / begin.elapsed().as_secs_f64();
         open = *wanted;
         wait_for_grants(&cluster, &admins).await?;
-        let after = GossipStats::of(&cluster.nodes()[0].api.stats(&admins[0]).await?);
+        let after = GossipStats::from_json(&cluster.nodes()[0].api.stats(&admins[0]).await?);
         let bytes = (after.bytes_out - before.bytes_out) as f64 / added as f64;
         let until = Instant::now() + config.slice;
         let timed = users.split_off(USER_COUNT - TIMED_USERS);
@@ -60,7 +60,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
         let name = |figure: &str| format!("grants.{wanted}.{figure}");
         let ms = |share| f64::from(quantile(&latencies_us, share).unwrap_or_default()) / 1000.0;
         for (node, which) in cluster.nodes().iter().zip(["resident", "resident_elsewhere"]) {
-            let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
+            let resident = proc::resident_bytes(node.pid().await?).context("cannot read the node's memory usage")?;
             figures.push(Figure::new(name(which), resident as f64 / f64::from(1 << 20), "MiB"));
         }
         figures.extend([
@@ -70,12 +70,12 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
             Figure::new(name("opened"), opened_per_s, "1/s"),
         ]);
     }
-    cluster.end().await?;
+    cluster.stop_all().await?;
     Ok(figures)
 }
 
 /// Adds the users, and signs them in at the first node.
-async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>> {
+async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantClient>> {
     let api = &cluster.nodes()[0].api;
     let app = CreateClient { client: "bench".into(), auth: Auth::None, ..CreateClient::default() };
     let client = Arc::new(api.create(admin, &app).await?);
@@ -84,7 +84,7 @@ async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantHolder>>
         let (name, password) = (format!("person-{number}"), format!("password for user {number}"));
         api.add_user(admin, &name, Some(&password), false).await?;
         let session = api.login(&name, &password).await?;
-        users.push(GrantHolder { api: api.clone(), client: client.clone(), session, refresh: String::new() });
+        users.push(GrantClient { api: api.clone(), client: client.clone(), session, refresh: String::new() });
     }
     Ok(users)
 }
@@ -109,9 +109,9 @@ async fn wait_for_grants(cluster: &Cluster, admins: &[Session]) -> Result<()> {
     bail!("not all grants were replicated to the second node")
 }
 
-impl GrantHolder {
+impl GrantClient {
     /// Opens this many grants, each as if the app were on another device, and refreshes the tokens of each grant once.
-    async fn open_grants(mut self, count: usize) -> Result<GrantHolder> {
+    async fn open_grants(mut self, count: usize) -> Result<GrantClient> {
         for _ in 0..count {
             let code = self.api.authorize(&self.client, &self.session, &consenting_request()).await?;
             self.refresh = self.request_tokens(redemption_form(&code)).await?;
@@ -120,7 +120,7 @@ impl GrantHolder {
         Ok(self)
     }
 
-    async fn refresh_until(mut self, until: Instant) -> Result<(GrantHolder, Vec<u32>)> {
+    async fn refresh_until(mut self, until: Instant) -> Result<(GrantClient, Vec<u32>)> {
         let mut latencies_us = Vec::new();
         while Instant::now() < until {
             let begin = Instant::now();
@@ -132,7 +132,7 @@ impl GrantHolder {
 
     /// Sends this token request, and returns the new refresh token.
     async fn request_tokens(&self, form: Vec<(&str, &str)>) -> Result<String> {
-        match self.api.tokens(&self.client, form).await? {
+        match self.api.request_user_tokens(&self.client, form).await? {
             CallResult::Tokens { refresh: Some(refresh), .. } => Ok(refresh),
             other => bail!("expected a new refresh token for a public client, but received {other:?}"),
         }

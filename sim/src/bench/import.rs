@@ -7,8 +7,8 @@ use anyhow::{Context, Result, ensure};
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
-use super::users::HASH;
-use crate::modes::live::{Cluster, Layout, proc};
+use super::users::PASSWORD_HASH;
+use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::report::print_note;
 
 /// The time that the larger import may take.
@@ -22,7 +22,7 @@ const FIGURES: [(&str, &str); 3] = [("time", "s"), ("node_peak", "MiB"), ("comma
 /// Measures both imports, and compares the larger with the smaller.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let [few, many] = config.imports;
-    let (small, large) = (import(few).await?, import(many).await?);
+    let (small, large) = (measure_import(few).await?, measure_import(many).await?);
     let mut figures = Vec::new();
     for ((name, unit), (small, large)) in FIGURES.into_iter().zip(small.into_iter().zip(large)) {
         let of_many = Figure::new(format!("import.{many}.{name}"), large, unit);
@@ -37,26 +37,26 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
 }
 
 /// Imports users with a hash and two groups each into a new node, and returns the values of [`FIGURES`].
-async fn import(users: u64) -> Result<[f64; 3]> {
+async fn measure_import(users: u64) -> Result<[f64; 3]> {
     print_note(&format!("importing {users} users …"));
-    let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
+    let mut cluster = Cluster::create_files(&ClusterLayout { tls: false, ..ClusterLayout::with_nodes(1) }).await?;
     cluster.start().await?;
-    let row = |n| format!("user{n},User {n},user{n}@example.org,\"{HASH}\",\"staff,team{}\"\n", n % 100);
+    let row = |n| format!("user{n},User {n},user{n}@example.org,\"{PASSWORD_HASH}\",\"staff,team{}\"\n", n % 100);
     let (file, rows) = (cluster.dir().join("users.csv"), (0..users).map(row).collect::<String>());
     std::fs::write(&file, format!("username,name,email,password_hash,groups\n{rows}"))?;
     let (node, begin) = (&cluster.nodes()[0], Instant::now());
     let mut command = node.command().args(["import", "csv", "--yes"]).arg(&file).stdout(Stdio::null()).spawn()?;
     let mut command_peak = 0;
     let status = loop {
-        command_peak = command.id().and_then(proc::peak_resident).unwrap_or(command_peak);
+        command_peak = command.id().and_then(proc::peak_resident_bytes).unwrap_or(command_peak);
         if let Ok(status) = tokio::time::timeout(SAMPLE_EVERY, command.wait()).await {
             break status?;
         }
     };
     let time_s = begin.elapsed().as_secs_f64();
     ensure!(status.success(), "symbolon import failed with {status}");
-    let node_peak = proc::peak_resident(node.pid().await?).context("cannot read the node's memory usage")?;
-    cluster.end().await?;
+    let node_peak = proc::peak_resident_bytes(node.pid().await?).context("cannot read the node's memory usage")?;
+    cluster.stop_all().await?;
     let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
     Ok([time_s, mib(node_peak), mib(command_peak)])
 }

@@ -1,5 +1,5 @@
-//! Generates load: connections that stay open and send the same request again and again, all from one thread. Answers
-//! are read to their end, but not parsed further than is needed to find the end.
+//! The HTTP load generator for benchmarks: keep-alive connections repeat one request, all from one thread. Responses
+//! are parsed only as far as is needed to find their end.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -16,13 +16,13 @@ const TIMEOUT_MARGIN: Duration = Duration::from_secs(10);
 
 /// The measurements of one slice of load.
 #[derive(Default)]
-pub struct Slice {
+pub struct LoadSample {
     pub latencies_us: Vec<u32>,
     pub elapsed: Duration,
 }
 
 /// The bytes of a POST request with this form.
-pub fn request(port: u16, path: &str, authorization: &str, form: &str) -> Vec<u8> {
+pub fn encode_request(port: u16, path: &str, authorization: &str, form: &str) -> Vec<u8> {
     format!(
         "POST {path} HTTP/1.1\r\nhost: 127.0.0.1:{port}\r\nauthorization: {authorization}\r\n\
          content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{form}",
@@ -32,17 +32,17 @@ pub fn request(port: u16, path: &str, authorization: &str, form: &str) -> Vec<u8
 }
 
 /// Sends load to the server for this long, from a thread of its own.
-pub async fn slice(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice> {
+pub async fn run_slice(port: u16, request: Vec<u8>, duration: Duration) -> Result<LoadSample> {
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime
-            .block_on(tokio::time::timeout(duration + TIMEOUT_MARGIN, drive(port, request, duration)))
+            .block_on(tokio::time::timeout(duration + TIMEOUT_MARGIN, drive_connections(port, request, duration)))
             .context("the load test timed out")?
     })
     .await?
 }
 
-async fn drive(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice> {
+async fn drive_connections(port: u16, request: Vec<u8>, duration: Duration) -> Result<LoadSample> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let request: std::rc::Rc<[u8]> = request.into();
     let mut streams = Vec::with_capacity(CONNECTIONS);
@@ -55,9 +55,9 @@ async fn drive(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice>
     let begin = Instant::now();
     let tasks: Vec<_> = streams
         .into_iter()
-        .map(|stream| local.spawn_local(repeat(stream, request.clone(), begin + duration)))
+        .map(|stream| local.spawn_local(repeat_request(stream, request.clone(), begin + duration)))
         .collect();
-    let mut slice = Slice::default();
+    let mut slice = LoadSample::default();
     local
         .run_until(async {
             for task in tasks {
@@ -70,7 +70,7 @@ async fn drive(port: u16, request: Vec<u8>, duration: Duration) -> Result<Slice>
     Ok(slice)
 }
 
-async fn repeat(mut stream: TcpStream, request: std::rc::Rc<[u8]>, until: Instant) -> Result<Vec<u32>> {
+async fn repeat_request(mut stream: TcpStream, request: std::rc::Rc<[u8]>, until: Instant) -> Result<Vec<u32>> {
     let mut latencies_us = Vec::new();
     let mut buffer = vec![0; MAX_REPLY_BYTES];
     loop {

@@ -9,7 +9,7 @@ pub fn headline() -> Result<String> {
     let commit = command_output("git", &["describe", "--always", "--dirty"]).unwrap_or_else(|| "unknown".into());
     let compiler = command_output("rustc", &["--version"]).unwrap_or_else(|| "rustc unknown".into());
     let cores = std::thread::available_parallelism()?;
-    Ok(format!("commit {commit} · {} · {cores} cores · {compiler}", processor()))
+    Ok(format!("commit {commit} · {} · {cores} cores · {compiler}", cpu_description()))
 }
 
 fn command_output(program: &str, arguments: &[&str]) -> Option<String> {
@@ -17,7 +17,7 @@ fn command_output(program: &str, arguments: &[&str]) -> Option<String> {
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-fn processor() -> String {
+fn cpu_description() -> String {
     let text = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = text.lines().find_map(|line| line.strip_prefix("model name")?.split_once(':'));
     model.map_or_else(|| std::env::consts::ARCH.into(), |(_, name)| name.trim().to_owned())

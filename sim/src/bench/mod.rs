@@ -36,7 +36,7 @@ use symbolon_engine::cli::CommandStatus;
 
 /// The options of the bench.
 #[derive(Args)]
-pub struct Bench {
+pub struct BenchOptions {
     /// Runs each benchmark briefly, as a smoke test. The results are not representative.
     #[arg(long)]
     quick: bool,
@@ -132,7 +132,7 @@ const QUICK: BenchConfig = BenchConfig {
     audit_entries: 10_000,
 };
 
-pub fn bench(arguments: &Bench) -> Result<CommandStatus> {
+pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     if cfg!(debug_assertions) && !arguments.quick {
         let problem = "benchmarks require a release build; first run: cargo build --release --bins";
         bail!(UsageError(problem.into()));
@@ -231,9 +231,9 @@ fn consenting_request() -> Authorize {
 
 /// Measures the spread of changes and the idle cluster, both on the same three nodes.
 async fn measure_cluster(config: &BenchConfig, spread: bool, idle: bool) -> Result<Vec<Figure>> {
-    let mut cluster = Cluster::lay_out(&crate::modes::live::Layout::of(3)).await?;
+    let mut cluster = Cluster::create_files(&crate::modes::live::ClusterLayout::with_nodes(3)).await?;
     cluster.start().await?;
-    let admins = cluster.join().await?;
+    let admins = cluster.bootstrap().await?;
     replication::await_convergence(&cluster, &admins, replication::REPLICATION_TIMEOUT).await?;
     let mut figures = Vec::new();
     if idle {
@@ -244,10 +244,10 @@ async fn measure_cluster(config: &BenchConfig, spread: bool, idle: bool) -> Resu
         print_note(&format!("measuring the replication of {} changes …", config.changes));
         figures.extend(replication::measure_changes(&cluster, &admins, config.changes).await?);
     }
-    cluster.end().await?;
+    cluster.stop_all().await?;
     Ok(figures)
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{BaselineArgs as Bare, serve_baseline as bare};
+pub use self::{BaselineArgs as Bare, BenchOptions as Bench, serve_baseline as bare};

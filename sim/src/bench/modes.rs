@@ -28,7 +28,7 @@ pub(super) fn measure_core(slice: Duration) -> Result<Vec<Figure>> {
         let is_goal = nodes == CORE_GOAL_NODES;
         figures.push(with_minimum(Figure::new(name("seeds_per_cpu_s"), run.per_cpu_s(), "1/s"), is_goal, 300.0));
         figures.push(with_minimum(
-            Figure::new(name("messages_per_seed"), run.mean(run.total.delivered), ""),
+            Figure::new(name("messages_per_seed"), run.mean_per_seed(run.total.delivered), ""),
             is_goal,
             400.0,
         ));
@@ -53,13 +53,13 @@ pub(super) fn measure_turmoil(slice: Duration) -> Result<Vec<Figure>> {
         let is_goal = nodes == TURMOIL_GOAL_NODES;
         figures.push(with_minimum(Figure::new(name("seeds_per_cpu_s"), run.per_cpu_s(), "1/s"), is_goal, 2.0));
         figures.push(with_minimum(
-            Figure::new(name("requests_per_seed"), run.mean(run.total.answered), ""),
+            Figure::new(name("requests_per_seed"), run.mean_per_seed(run.total.answered), ""),
             is_goal,
             200.0,
         ));
-        let lasted_s = run.mean(run.total.lasted_ms) / 1000.0;
+        let lasted_s = run.mean_per_seed(run.total.lasted_ms) / 1000.0;
         figures.push(with_minimum(Figure::new(name("simulated_per_seed"), lasted_s, "s"), is_goal, 20.0));
-        figures.push(Figure::new(name("messages_per_seed"), run.mean(run.total.delivered), ""));
+        figures.push(Figure::new(name("messages_per_seed"), run.mean_per_seed(run.total.delivered), ""));
         figures.push(Figure::new(name("cpu_per_seed"), 1e3 / run.per_cpu_s(), "ms"));
     }
     Ok(figures)
@@ -87,7 +87,7 @@ struct SeedCost {
 impl SeedCost {
     /// Runs seeds from 0 on until the time is up, at least one.
     fn measure(slice: Duration, run: impl Fn(u64) -> Result<SeedWork>) -> Result<SeedCost> {
-        let cpu = || proc::cpu(std::process::id()).context("cannot read the CPU time of this process");
+        let cpu = || proc::cpu_time(std::process::id()).context("cannot read the CPU time of this process");
         let (begin, before) = (Instant::now(), cpu()?);
         let mut sum = SeedCost { seeds: 0, total: SeedWork::default(), cpu: Duration::ZERO };
         while begin.elapsed() < slice || sum.seeds == 0 {
@@ -101,7 +101,7 @@ impl SeedCost {
         Ok(sum)
     }
 
-    fn mean(&self, all: u64) -> f64 {
+    fn mean_per_seed(&self, all: u64) -> f64 {
         all as f64 / self.seeds as f64
     }
 

@@ -16,7 +16,7 @@ use super::{BenchConfig, consenting_request, run_concurrently};
 use crate::client::api::{Api, Session};
 use crate::client::http::HttpRequest;
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::{Cluster, Layout, proc};
+use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::numbers::quantile;
 use crate::plan::action::{Auth, CreateClient};
 use crate::report::print_note;
@@ -42,8 +42,8 @@ pub(super) const TEAM: &str = "team";
 
 /// Measures each page on a node with the configured number of users.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
-    let layout = Layout { tls: false, ..Layout::of(1) };
-    let mut cluster = Cluster::lay_out(&layout).await?;
+    let layout = ClusterLayout { tls: false, ..ClusterLayout::with_nodes(1) };
+    let mut cluster = Cluster::create_files(&layout).await?;
     cluster.start().await?;
     let api = cluster.nodes().first().context("the cluster has no nodes")?.api.clone();
     let admin = api.login(USER, PASSWORD).await?;
@@ -52,7 +52,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let app = populate(&api, &admin, config.page_users, apps).await?;
 
     print_note(&format!("requesting each page {} times …", config.visits));
-    let mut pages = pages(&api, &admin, &app).await?;
+    let mut pages = pages_to_measure(&api, &admin, &app).await?;
     let writer = tokio::spawn(keep_adding_users(api.clone(), admin.clone(), config.page_users));
     for _ in 0..config.visits {
         for page in &mut pages {
@@ -65,8 +65,8 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     writer.abort();
     let pid = cluster.nodes().first().context("the cluster has no nodes")?.pid().await?;
     let watched = watch_overviews(&api, &admin, pid).await?;
-    cluster.end().await?;
-    Ok(pages.iter_mut().flat_map(Page::figures).chain([watched]).collect())
+    cluster.stop_all().await?;
+    Ok(pages.iter_mut().flat_map(MeasuredPage::figures).chain([watched]).collect())
 }
 
 /// Measures the share of a core that a node uses while many overviews are open, and something changes ten times a second.
@@ -82,7 +82,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
             }
         });
     }
-    let cpu = || proc::cpu(pid).context("cannot read the node's CPU time");
+    let cpu = || proc::cpu_time(pid).context("cannot read the node's CPU time");
     let (before, begin, mut turns) = (cpu()?, Instant::now(), tokio::time::interval(Duration::from_millis(100)));
     for number in 0..50 {
         turns.tick().await;
@@ -94,13 +94,13 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
     Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").with_goal(Goal::AtMost(10.0)))
 }
 
-struct Page {
+struct MeasuredPage {
     name: &'static str,
     path: String,
     times_us: Vec<u32>,
 }
 
-impl Page {
+impl MeasuredPage {
     fn figures(&mut self) -> [Figure; 2] {
         self.times_us.sort_unstable();
         let ms = |share| f64::from(quantile(&self.times_us, share).unwrap_or_default()) / 1000.0;
@@ -110,7 +110,7 @@ impl Page {
 }
 
 /// All list pages, and the pages of one app, one user and one group.
-async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
+async fn pages_to_measure(api: &Api, admin: &Session, app: &str) -> Result<Vec<MeasuredPage>> {
     let first = get(api, admin, "/ui/audit").await?;
     let older = first.split_once("before=").and_then(|(_, rest)| rest.split('"').next());
     let older = format!("/ui/audit?before={}", older.context("the audit log has only one page")?);
@@ -147,7 +147,7 @@ async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
         ("account", "/ui/account".to_owned()),
         ("advanced", "/ui/advanced".to_owned()),
     ];
-    Ok(pages.into_iter().map(|(name, path)| Page { name, path, times_us: Vec::new() }).collect())
+    Ok(pages.into_iter().map(|(name, path)| MeasuredPage { name, path, times_us: Vec::new() }).collect())
 }
 
 pub(super) async fn get(api: &Api, session: &Session, path: &str) -> Result<String> {
@@ -208,17 +208,17 @@ async fn keep_adding_users(api: Api, admin: Session, from: u64) -> Result<()> {
 }
 
 pub(super) fn login_name(number: u64) -> String {
-    let (first, last) = names(number);
+    let (first, last) = first_and_last_name(number);
     let plain = |name: &str| name.chars().filter(char::is_ascii).collect::<String>().to_lowercase();
     format!("{}.{}.{number}", plain(first), plain(last))
 }
 
-fn names(number: u64) -> (&'static str, &'static str) {
+fn first_and_last_name(number: u64) -> (&'static str, &'static str) {
     (FIRST_NAMES[(number % 10) as usize], LAST_NAMES[(number / 10 % 10) as usize])
 }
 
 fn user_json(number: u64) -> Value {
-    let ((first, last), login_name) = (names(number), login_name(number));
+    let ((first, last), login_name) = (first_and_last_name(number), login_name(number));
     let name = if number == 1234 { RARE_NAME.to_owned() } else { format!("{first} {last}") };
     let groups = if number.is_multiple_of(100) { vec![ALL_USERS_GROUP, TEAM] } else { vec![ALL_USERS_GROUP] };
     json!({ "username": login_name, "name": name, "email": format!("{login_name}@example.org"), "groups": groups })

@@ -28,7 +28,8 @@ const LOGINS: usize = 4;
 pub(super) async fn await_convergence(cluster: &Cluster, admins: &[Session], within: Duration) -> Result<()> {
     let begin = Instant::now();
     while begin.elapsed() < within {
-        let digests: Vec<_> = gossip(cluster, admins).await?.into_iter().map(|gossip| gossip.digest).collect();
+        let digests: Vec<_> =
+            fetch_gossip_stats(cluster, admins).await?.into_iter().map(|gossip| gossip.digest).collect();
         if digests.iter().all(|digest| digest.is_some() && *digest == digests[0]) {
             return Ok(());
         }
@@ -39,10 +40,10 @@ pub(super) async fn await_convergence(cluster: &Cluster, admins: &[Session], wit
 
 /// Measures how long changes take to the other nodes, and what they cost.
 pub(super) async fn measure_changes(cluster: &Cluster, admins: &[Session], count: usize) -> Result<Vec<Figure>> {
-    let before = gossip(cluster, admins).await?;
+    let before = fetch_gossip_stats(cluster, admins).await?;
     let latencies_us = measure_latencies(cluster, admins, count).await?;
     await_convergence(cluster, admins, REPLICATION_TIMEOUT).await?;
-    let after = gossip(cluster, admins).await?;
+    let after = fetch_gossip_stats(cluster, admins).await?;
     let sum = |gossip: &[GossipStats], field: fn(&GossipStats) -> u64| gossip.iter().map(field).sum::<u64>();
     let bytes = (sum(&after, |gossip| gossip.bytes_out) - sum(&before, |gossip| gossip.bytes_out)) as f64;
     let frames = (sum(&after, |gossip| gossip.frames_out) - sum(&before, |gossip| gossip.frames_out)) as f64;
@@ -86,11 +87,11 @@ pub(super) async fn measure_idle(cluster: &Cluster, admins: &[Session], duration
         }
     }
     tokio::time::sleep(IDLE_DELAY).await;
-    let before = gossip(cluster, admins).await?;
+    let before = fetch_gossip_stats(cluster, admins).await?;
     let begin = Instant::now();
     tokio::time::sleep(duration).await;
     let elapsed = begin.elapsed().as_secs_f64();
-    let after = gossip(cluster, admins).await?;
+    let after = fetch_gossip_stats(cluster, admins).await?;
     let per_s: Vec<f64> = after
         .iter()
         .zip(&before)
@@ -103,23 +104,23 @@ pub(super) async fn measure_idle(cluster: &Cluster, admins: &[Session], duration
     let mut resident: u64 = 0;
     for node in cluster.nodes() {
         let pid = node.pid().await?;
-        resident = resident.max(proc::resident(pid).context("cannot read the node's memory usage")?);
+        resident = resident.max(proc::resident_bytes(pid).context("cannot read the node's memory usage")?);
     }
     Ok(vec![
-        Figure::new("idle.frame_bytes_per_node", greatest(&per_s), "B/s").with_goal(Goal::AtMost(400.0)),
+        Figure::new("idle.frame_bytes_per_node", max_value(&per_s), "B/s").with_goal(Goal::AtMost(400.0)),
         Figure::new("idle.skip_rate", skips as f64 / (skips + rounds).max(1) as f64, "1"),
         Figure::new("idle.resident", resident as f64 / (1 << 20) as f64, "MiB").with_goal(Goal::AtMost(40.0)),
     ])
 }
 
-fn greatest(values: &[f64]) -> f64 {
+fn max_value(values: &[f64]) -> f64 {
     values.iter().copied().fold(0.0, f64::max)
 }
 
-async fn gossip(cluster: &Cluster, admins: &[Session]) -> Result<Vec<GossipStats>> {
+async fn fetch_gossip_stats(cluster: &Cluster, admins: &[Session]) -> Result<Vec<GossipStats>> {
     let mut all = Vec::with_capacity(admins.len());
     for (node, admin) in cluster.nodes().iter().zip(admins) {
-        all.push(GossipStats::of(&node.api.stats(admin).await?));
+        all.push(GossipStats::from_json(&node.api.stats(admin).await?));
     }
     Ok(all)
 }

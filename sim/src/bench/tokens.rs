@@ -8,11 +8,11 @@ use serde_json::json;
 
 use super::figure::{Figure, Goal};
 use super::{BenchConfig, load};
-use crate::client::api::{Api, Client, basic};
+use crate::client::api::{Api, Client, basic_auth_header};
 use crate::modes::live::cluster::{PASSWORD, USER};
-use crate::modes::live::dial::{Trust, loopback};
+use crate::modes::live::dial::{TlsTrust, loopback_client};
 use crate::modes::live::process::Process;
-use crate::modes::live::{Cluster, Layout, Ports, proc};
+use crate::modes::live::{Cluster, ClusterLayout, PortSelection, proc};
 use crate::numbers::quantile;
 use crate::plan::action::Auth;
 
@@ -42,8 +42,8 @@ pub(super) struct LoadTotals {
 /// Measures the node and the bare handlers, and compares them.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let workers = std::thread::available_parallelism()?.get();
-    let layout = Layout { tls: false, workers: Some(workers), ..Layout::of(1) };
-    let mut cluster = Cluster::lay_out(&layout).await?;
+    let layout = ClusterLayout { tls: false, workers: Some(workers), ..ClusterLayout::with_nodes(1) };
+    let mut cluster = Cluster::create_files(&layout).await?;
     cluster.start().await?;
     let ours = node_target(&cluster).await?;
     let log = cluster.dir().join("bare.log");
@@ -55,15 +55,15 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
             let (target, sum) =
                 if turn % 4 == 0 || turn % 4 == 3 { (&bare, &mut bare_sum) } else { (&ours, &mut our_sum) };
             let request = if kind == "token" { &target.token } else { &target.introspect };
-            sum.slice(target, request, config.slice).await?;
+            sum.measure_slice(target, request, config.slice).await?;
         }
-        figures.extend(compare(kind, our_sum, bare_sum, cpu_goal));
+        figures.extend(compare_to_baseline(kind, our_sum, bare_sum, cpu_goal));
     }
     figures.push(measure_blocked_disk(&cluster, &ours, config).await?);
-    let resident = proc::resident(ours.pid).context("cannot read the node's memory usage")?;
+    let resident = proc::resident_bytes(ours.pid).context("cannot read the node's memory usage")?;
     figures.push(Figure::new("node.resident_after_load", resident as f64 / (1 << 20) as f64, "MiB"));
     process.stop().await?;
-    cluster.end().await?;
+    cluster.stop_all().await?;
     Ok(figures)
 }
 
@@ -75,11 +75,11 @@ async fn measure_blocked_disk(cluster: &Cluster, target: &LoadTarget, config: &B
     let (mut free, mut held) = (LoadTotals::default(), LoadTotals::default());
     let holder = rusqlite::Connection::open(cluster.nodes()[0].database())?;
     for turn in 0..2 {
-        free.slice(target, &target.token, config.slice.min(BLOCKED_FOR)).await?;
+        free.measure_slice(target, &target.token, config.slice.min(BLOCKED_FOR)).await?;
         holder.execute_batch("BEGIN IMMEDIATE")?;
         let (name, description) = (format!("late.{turn}"), json!({ "description": "waits for the disk" }));
         let mut change = Box::pin(api.put(&admin, "scopes", &name, &description));
-        let slice = held.slice(target, &target.token, config.slice.min(BLOCKED_FOR));
+        let slice = held.measure_slice(target, &target.token, config.slice.min(BLOCKED_FOR));
         tokio::select! {
             biased;
             done = &mut change => bail!("the disk was not blocked: {done:?}"),
@@ -104,7 +104,8 @@ pub(super) async fn node_target(cluster: &Cluster) -> Result<LoadTarget> {
 
 async fn start_bare(workers: usize, log: &std::path::Path) -> Result<(Process, LoadTarget)> {
     let (process, port) = launch_bare(&[], Some(workers), log).await?;
-    let target = load_target(port, process.pid(), &Api::new(loopback(port, Trust::plain())), &bare_client()).await?;
+    let target =
+        load_target(port, process.pid(), &Api::new(loopback_client(port, TlsTrust::plain())), &bare_client()).await?;
     Ok((process, target))
 }
 
@@ -114,7 +115,7 @@ pub(super) async fn launch_bare(
     workers: Option<usize>,
     log: &std::path::Path,
 ) -> Result<(Process, u16)> {
-    let port = Ports::one_free()?;
+    let port = PortSelection::find_free_port()?;
     let own = std::env::current_exe()?;
     let number = port.to_string();
     let arguments = [&["bare", "--port", &number], options].concat();
@@ -122,7 +123,7 @@ pub(super) async fn launch_bare(
     let begin = std::time::Instant::now();
     while tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_err() {
         if begin.elapsed() > STARTUP_TIMEOUT {
-            anyhow::bail!("the bare handlers did not start:\n{}", crate::modes::live::process::tail(log));
+            anyhow::bail!("the bare handlers did not start:\n{}", crate::modes::live::process::log_tail(log));
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -137,10 +138,11 @@ pub(super) fn bare_client() -> Client {
 
 /// Prepares the requests. All introspection requests carry the same token.
 async fn load_target(port: u16, pid: u32, api: &Api, client: &Client) -> Result<LoadTarget> {
-    let authorization = basic(&client.id, client.secret.as_deref().unwrap_or_default());
-    let token = api.token(client, None).await?;
-    let introspect = load::request(port, "/introspect", &authorization, &format!("token={token}"));
-    let token = load::request(port, "/token", &authorization, "grant_type=client_credentials&scope=orders.read");
+    let authorization = basic_auth_header(&client.id, client.secret.as_deref().unwrap_or_default());
+    let token = api.request_client_token(client, None).await?;
+    let introspect = load::encode_request(port, "/introspect", &authorization, &format!("token={token}"));
+    let token =
+        load::encode_request(port, "/token", &authorization, "grant_type=client_credentials&scope=orders.read");
     Ok(LoadTarget { port, pid, token, introspect })
 }
 
@@ -157,10 +159,15 @@ impl LoadTarget {
 }
 
 impl LoadTotals {
-    pub(super) async fn slice(&mut self, target: &LoadTarget, request: &[u8], duration: Duration) -> Result<()> {
-        let cpu = || proc::cpu(target.pid).context("cannot read the server's CPU time");
+    pub(super) async fn measure_slice(
+        &mut self,
+        target: &LoadTarget,
+        request: &[u8],
+        duration: Duration,
+    ) -> Result<()> {
+        let cpu = || proc::cpu_time(target.pid).context("cannot read the server's CPU time");
         let before = cpu()?;
-        let slice = load::slice(target.port, request.to_vec(), duration).await?;
+        let slice = load::run_slice(target.port, request.to_vec(), duration).await?;
         self.cpu += cpu()?.saturating_sub(before);
         self.elapsed += slice.elapsed;
         self.latencies_us.extend(slice.latencies_us);
@@ -176,7 +183,12 @@ impl LoadTotals {
     }
 }
 
-fn compare(kind: &str, mut ours: LoadTotals, mut bare: LoadTotals, cpu_goal: Option<Goal>) -> Vec<Figure> {
+fn compare_to_baseline(
+    kind: &str,
+    mut ours: LoadTotals,
+    mut bare: LoadTotals,
+    cpu_goal: Option<Goal>,
+) -> Vec<Figure> {
     ours.latencies_us.sort_unstable();
     bare.latencies_us.sort_unstable();
     let against = |name: &str, ours: f64, bare: f64, unit| {

@@ -25,11 +25,12 @@ impl Check for AppAccessCheck {
             if !stays_denied(end.plan, denied_user, logged.asked_ms) {
                 continue;
             }
-            let client = log.client(app);
-            for (user, sessions) in
-                sessions(log).iter().filter(|(user, _)| denied_user.is_none_or(|denied_user| denied_user == **user))
+            let client = log.find_client(app);
+            for (user, sessions) in sessions_by_user(log)
+                .iter()
+                .filter(|(user, _)| denied_user.is_none_or(|denied_user| denied_user == **user))
             {
-                let grants = grants(log, app, sessions);
+                let grants = grants_for_sessions(log, app, sessions);
                 // A node of an older build does not support access rules, and admits every user. Newer nodes set no
                 // rules while they know of such a member.
                 for one in end.nodes.iter().filter(|one| !end.plan.is_older(one.node)) {
@@ -45,21 +46,21 @@ impl Check for AppAccessCheck {
 }
 
 /// The sessions of each user.
-fn sessions(log: &CallLog) -> BTreeMap<&str, Vec<&Session>> {
+fn sessions_by_user(log: &CallLog) -> BTreeMap<&str, Vec<&Session>> {
     let mut sessions: BTreeMap<&str, Vec<&Session>> = BTreeMap::new();
     for logged in log.calls() {
         if let CallResult::Session(session) = &logged.heard {
-            sessions.entry(logged.call.signs_in().unwrap_or_default()).or_default().push(session);
+            sessions.entry(logged.call.signed_in_user().unwrap_or_default()).or_default().push(session);
         }
     }
     sessions
 }
 
 /// The tokens that an app got for the user of these sessions.
-fn grants<'a>(log: &'a CallLog, app: &str, sessions: &[&Session]) -> Vec<LoggedGrant<'a>> {
+fn grants_for_sessions<'a>(log: &'a CallLog, app: &str, sessions: &[&Session]) -> Vec<LoggedGrant<'a>> {
     let is_theirs = |session: &Session| sessions.iter().any(|one| one.cookie == session.cookie);
     let grants = log.grants().filter(|grant| grant.client.id == app);
-    grants.filter(|grant| log.code(grant.code).is_some_and(|code| is_theirs(code.session))).collect()
+    grants.filter(|grant| log.find_code(grant.code).is_some_and(|code| is_theirs(code.session))).collect()
 }
 
 /// Describes what this node still gives an app for the user of these sessions. `None` if it gives nothing.
@@ -69,7 +70,7 @@ fn remaining_access(
     sessions: &[&Session],
     grants: &[LoggedGrant<'_>],
 ) -> Option<&'static str> {
-    if client.is_some_and(|client| sessions.iter().any(|session| on.gives_code(client, session))) {
+    if client.is_some_and(|client| sessions.iter().any(|session| on.issues_code(client, session))) {
         return Some("still issues a code for that user");
     }
     if grants.iter().any(|grant| grant.refresh_succeeds(on)) {

@@ -38,7 +38,7 @@ impl Check for ResponseCheck {
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         for ((node, call), since) in self.open.iter().filter(|(_, since)| **since + RESPONSE_TIMEOUT_MS < end.at_ms) {
-            if let Some(here) = end.find(|one| one.node == *node) {
+            if let Some(here) = end.find_node(|one| one.node == *node) {
                 bail!("call {}, sent to {here} at {since} ms, never received a response", call.0);
             }
         }

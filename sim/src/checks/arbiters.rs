@@ -1,4 +1,5 @@
-//! Authorization codes without PKCE are single-use, and do not depend on a majority that the cluster cannot provide.
+//! Checks that authorization codes without PKCE are single-use, and that redeeming them does not depend on a majority
+//! that the cluster cannot provide.
 //!
 //! * No such code is redeemed twice. A lost or restored disk is an exception only if a majority may arbitrate the code.
 //! * In a cluster of two, or after a node has reported half of its cluster as lost, the node redeems its own codes.
@@ -60,7 +61,7 @@ impl ArbiterCheck {
     fn lacks_majority(&self, Moment { node, plan, .. }: Moment<'_>, asked_ms: u64) -> bool {
         let lost = self.nodes[node].lost.values().filter(|since_ms| **since_ms < asked_ms).count();
         // An expelled peer stays reported as lost, although it is no longer a member.
-        plan.nodes.len() <= 2 || (lost * 2 >= plan.nodes.len() && !plan.expels())
+        plan.nodes.len() <= 2 || (lost * 2 >= plan.nodes.len() && !plan.has_expulsion())
     }
 
     fn are_acquainted(&self) -> bool {
@@ -127,7 +128,7 @@ impl Check for ArbiterCheck {
         let has_begun = |step: &&Step| step.at.is_none_or(|at| at.ms() <= moment.at_ms);
         let verbs = || moment.plan.steps().filter(has_begun).map(|step| &step.verb);
         let presentations =
-            verbs().filter(|verb| matches!(verb, StepAction::Redeem(redeem) if redeem.code == code.name));
+            verbs().filter(|action| matches!(action, StepAction::Redeem(redeem) if redeem.code == code.name));
         let is_valid = presentations.count() == 1
             && verbs().all(preserves_codes)
             && moment.at_ms < code.asked_ms + FRESH_MS
@@ -145,14 +146,17 @@ impl Check for ArbiterCheck {
 }
 
 /// Whether a step leaves all sessions, clients, keys, disks and clocks intact.
-fn preserves_codes(verb: &StepAction) -> bool {
+fn preserves_codes(action: &StepAction) -> bool {
     let is_request = matches!(
-        verb,
+        action,
         StepAction::CreateClient(_) | StepAction::Login(_) | StepAction::Authorize(_) | StepAction::Redeem(_)
     );
     let is_network =
-        matches!(verb, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Heal(_));
+        matches!(action, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Heal(_));
     is_request
         || is_network
-        || matches!(verb, StepAction::Kill(_) | StepAction::Restart(_) | StepAction::Wait(_) | StepAction::Backup(_))
+        || matches!(
+            action,
+            StepAction::Kill(_) | StepAction::Restart(_) | StepAction::Wait(_) | StepAction::Backup(_)
+        )
 }

@@ -40,22 +40,22 @@ impl Check for BackchannelLogoutCheck {
         // An ID token contains a `sid` only if its app has a back-channel logout URI.
         let visited = log.grants().filter_map(|grant| {
             let sid = sid_claim(grant.id?)?;
-            Some(((grant.client.id.clone(), sid), log.code(grant.code)?))
+            Some(((grant.client.id.clone(), sid), log.find_code(grant.code)?))
         });
         let has_healed = |by: usize| end.nodes.iter().any(|one| one.node == by);
         let has_pending = || end.nodes.iter().any(|one| !one.latest.pending_logouts().is_empty());
         for (visit, code) in visited.collect::<BTreeMap<_, _>>() {
-            let (is_notified, ended) = (self.notified.contains_key(&visit), log.logout(code.session));
+            let (is_notified, ended) = (self.notified.contains_key(&visit), log.find_logout(code.session));
             // A session that was ended on a node which did not heal may still be open on all others, though the app was
             // notified.
             let is_sender_here = self.notified.get(&visit).into_iter().flatten().any(|sender| has_healed(*sender));
             let all_know = is_sender_here && ended.is_none_or(|logout| has_healed(logout.node));
-            if let Some(here) = end.find(|one| is_notified && all_know && one.accepts_session(code.session)) {
+            if let Some(here) = end.find_node(|one| is_notified && all_know && one.accepts_session(code.session)) {
                 bail!("an app received a logout token for a session that {here} still accepts");
             }
             let ends_all = |logged: &&LoggedCall| {
                 let is_of_user =
-                    matches!(&logged.call, Call::EndSessions(user) if log.user(code.session) == Some(user));
+                    matches!(&logged.call, Call::EndSessions(user) if log.session_user(code.session) == Some(user));
                 is_of_user && logged.asked_ms > code.at_ms
             };
             let ended = ended.or_else(|| log.calls().find(ends_all));

@@ -1,5 +1,5 @@
-//! A node whose wall clock steps by more than the allowed drift, in either direction, reports the jump and stops
-//! serving.
+//! Checks that a node reports a clock jump and stops serving when its wall clock steps by more than the allowed
+//! drift, in either direction.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub(super) struct ClockJumps {
     trusted: BTreeMap<usize, (u64, Wall)>,
 }
 
-fn reports(view: &View, reason: &str) -> bool {
+fn has_unready_reason(view: &View, reason: &str) -> bool {
     view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason))
 }
 
@@ -33,10 +33,10 @@ impl Check for ClockJumps {
         }
         let Observation::Published { after, wall, .. } = observation else { return Ok(()) };
         let previous = self.trusted.remove(&moment.node);
-        if reports(after, "clock_jumped") {
+        if has_unready_reason(after, "clock_jumped") {
             return Ok(());
         }
-        if !reports(after, "clock_") {
+        if !has_unready_reason(after, "clock_") {
             self.trusted.insert(moment.node, (moment.at_ms, *wall));
         }
         let Some((previous_ms, previous_wall)) = previous else { return Ok(()) };

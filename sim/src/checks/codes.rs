@@ -68,13 +68,13 @@ impl Check for RedemptionCheck {
 
 /// The reason why the tokens of a code may no longer be refreshed, if every node has learned of that reason.
 fn revocation_reason(end: &RunEnd<'_>, log: &CallLog, code: &str) -> Option<&'static str> {
-    let code = log.code(code)?;
-    if !code.how.offline && log.logout(code.session).is_some_and(|logout| log.is_replicated(end, logout.node)) {
+    let code = log.find_code(code)?;
+    if !code.how.offline && log.find_logout(code.session).is_some_and(|logout| log.is_replicated(end, logout.node)) {
         return Some("the user signed out");
     }
-    let user = log.user(code.session)?;
+    let user = log.session_user(code.session)?;
     let revokes_consent = |logged: &LoggedCall| match &logged.call {
-        Call::TakeBack { client, session } => *client == code.client.id && log.user(session) == Some(user),
+        Call::TakeBack { client, session } => *client == code.client.id && log.session_user(session) == Some(user),
         _ => false,
     };
     let is_revoked = |logged: &LoggedCall| {

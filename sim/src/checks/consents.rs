@@ -40,18 +40,18 @@ impl Check for ConsentCheck {
         }
         for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
             let Call::TakeBack { client, session } = &logged.call else { continue };
-            let user = log.user(session).unwrap_or_default();
+            let user = log.session_user(session).unwrap_or_default();
             let is_before = |code: &str| allowed.get(code).is_some_and(|(given, ..)| given.at_ms < logged.asked_ms);
-            let stale_node = end.find(|one| one.view.consent(user, client).is_some());
+            let stale_node = end.find_node(|one| one.view.consent(user, client).is_some());
             if let Some(here) = stale_node.filter(|_| !may_be_allowed_since(end.plan, logged.asked_ms, is_before)) {
                 let there = end.name(logged.node);
                 bail!("{user} revoked consent on {there}, but {here} still treats it as granted");
             }
         }
         for (code, (logged, client, session)) in allowed {
-            let user = log.user(session).unwrap_or_default();
+            let user = log.session_user(session).unwrap_or_default();
             let is_kept = log.is_replicated(end, logged.node) && keeps_access(end.plan, code);
-            if let Some(here) = end.find(|one| is_kept && one.view.consent(user, &client.id).is_none()) {
+            if let Some(here) = end.find_node(|one| is_kept && one.view.consent(user, &client.id).is_none()) {
                 bail!("{user} gave consent for code {code}, but {here} asks for it again");
             }
         }
@@ -61,7 +61,7 @@ impl Check for ConsentCheck {
 
 /// Whether the app that this code is for has to ask for consent.
 fn requires_consent(plan: &Plan, how: &Authorize) -> bool {
-    let is_match = |verb: &StepAction| matches!(verb, StepAction::CreateClient(create) if create.client == how.client && create.asks);
+    let is_match = |action: &StepAction| matches!(action, StepAction::CreateClient(create) if create.client == how.client && create.asks);
     plan.steps().any(|step| is_match(&step.verb))
 }
 

@@ -1,13 +1,14 @@
-//! After faults have ended, the nodes that healed reach the same state within the time limit, and are ready to serve.
+//! Checks convergence: after faults have ended, the nodes that healed reach the same state within the time limit, and
+//! are ready to serve.
 
 use symbolon_core::state::{EntryId, EntryKind, View};
 
 use super::{CallLog, Check, Result, RunEnd, bail};
 use crate::history::names;
 
-pub(super) struct Convergence;
+pub(super) struct ConvergenceCheck;
 
-impl Check for Convergence {
+impl Check for ConvergenceCheck {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         if end.converged_ms.is_some() {
             return Ok(());
@@ -40,7 +41,7 @@ impl Check for Convergence {
 
 /// Whether two nodes hold the same expiring entries, of those kinds that both builds support.
 pub fn same_entries(one: &View, other: &View) -> bool {
-    let common = EntryKind::known(&one.config) & EntryKind::known(&other.config);
+    let common = EntryKind::known_kinds_mask(&one.config) & EntryKind::known_kinds_mask(&other.config);
     let is_common = |id: &EntryId| id.kind.bit() & common != 0;
     let (one, other) = (one.entries.iter(), other.entries.iter());
     one.filter(|(_, id, _)| is_common(id)).eq(other.filter(|(_, id, _)| is_common(id)))
@@ -55,7 +56,8 @@ pub fn describe_differences(one: &View, other: &View) -> String {
         (None, false) => parts.push("their version vectors".into()),
         (None, true) => parts.extend((one.cells.root() != other.cells.root()).then(|| "their digests".into())),
     }
-    let (views, common) = ([one, other], EntryKind::known(&one.config) & EntryKind::known(&other.config));
+    let (views, common) =
+        ([one, other], EntryKind::known_kinds_mask(&one.config) & EntryKind::known_kinds_mask(&other.config));
     let entries = views.map(|view| view.entries.iter().filter(|(_, id, _)| id.kind.bit() & common != 0).collect());
     parts.extend(first_difference(entries).map(|(_, id, _)| format!("the expiring entry for {id:?}")));
     let records = views.map(|view| view.nodes.values().map(|record| (record.node, record.version)).collect());
@@ -77,7 +79,7 @@ fn unreplicated_keys(end: &RunEnd<'_>) -> Vec<String> {
     for one in end.nodes {
         for (kid, key) in &one.view.token_keys {
             let other = end.nodes.iter().find(|other| !other.view.token_keys.contains_key(kid));
-            let stage = names::stage(key.published.stage);
+            let stage = names::stage_name(key.published.stage);
             problems.extend(other.map(|other| {
                 let (here, there) = (end.name(one.node), end.name(other.node));
                 format!("{here} has key {kid} ({stage}), but {there} does not")

@@ -18,7 +18,7 @@ impl Check for DeletedClientCheck {
         });
         for (id, by) in deleted.collect::<BTreeMap<_, _>>() {
             let is_known = log.is_replicated(end, by);
-            if let Some(here) = end.find(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
+            if let Some(here) = end.find_node(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
                 bail!("{} deleted client {id}, but {here} does not deny it", end.name(by));
             }
         }

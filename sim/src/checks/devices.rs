@@ -31,7 +31,7 @@ impl Check for DeviceGrantCheck {
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let drift_ms = end.plan.gossip.config().max_clock_drift.as_millis() as u64;
-        for (name, DeviceGrant { client, code, expires_ms, answers }) in devices(log) {
+        for (name, DeviceGrant { client, code, expires_ms, answers }) in device_grants(log) {
             if end.converged_ms.is_none() || !answers.iter().all(|(by, _)| log.is_replicated(end, *by)) {
                 continue;
             }
@@ -41,7 +41,7 @@ impl Check for DeviceGrantCheck {
             let is_served =
                 answers.len() == 1 && end.stood_ms + drift_ms < expires_ms && is_answered_once(end.plan, name);
             for one in end.nodes {
-                let (here, issues) = (end.name(one.node), one.gives_tokens(client, poll_form(code)));
+                let (here, issues) = (end.name(one.node), one.issues_tokens(client, poll_form(code)));
                 if issues && is_expired {
                     bail!("the device code for {name} has expired, but {here} issues tokens for it");
                 } else if issues && is_denied {
@@ -56,7 +56,7 @@ impl Check for DeviceGrantCheck {
 }
 
 /// The devices that got a code, by their names in the plan.
-fn devices(log: &CallLog) -> BTreeMap<&str, DeviceGrant<'_>> {
+fn device_grants(log: &CallLog) -> BTreeMap<&str, DeviceGrant<'_>> {
     let mut devices: BTreeMap<&str, DeviceGrant<'_>> = BTreeMap::new();
     for logged in log.calls() {
         match (&logged.call, &logged.heard) {

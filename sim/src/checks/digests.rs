@@ -18,7 +18,7 @@ pub(super) struct DigestCheck {
 }
 
 impl DigestCheck {
-    fn compare(&mut self, view: &View) -> Result<()> {
+    fn check_digest(&mut self, view: &View) -> Result<()> {
         let (root, state) = (view.cells.root(), hash_live_state(view));
         let same = *self.by_root.entry(root).or_insert(state) == state;
         let alike = *self.by_state.entry(state).or_insert(root) == root;
@@ -39,11 +39,11 @@ impl Check for DigestCheck {
             return Ok(());
         }
         self.seen += 1;
-        if self.seen.is_multiple_of(SAMPLE_EVERY) { self.compare(after) } else { Ok(()) }
+        if self.seen.is_multiple_of(SAMPLE_EVERY) { self.check_digest(after) } else { Ok(()) }
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        end.nodes.iter().try_for_each(|state| self.compare(state.view))
+        end.nodes.iter().try_for_each(|state| self.check_digest(state.view))
     }
 }
 

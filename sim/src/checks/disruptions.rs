@@ -8,7 +8,7 @@ use crate::plan::{Plan, StepAction};
 pub(super) fn is_undisturbed(plan: &Plan, client: &str, session: &str) -> bool {
     let user = session_user(plan, session);
     let is_user = |name: &String| user == Some(name);
-    let ends = |verb: &StepAction| match verb {
+    let ends = |action: &StepAction| match action {
         StepAction::Logout(logout) => logout.session == session,
         StepAction::EndSessions(end) => is_user(&end.user),
         StepAction::SetPassword(set) => is_user(&set.user),
@@ -40,7 +40,7 @@ pub(super) fn keeps_access(plan: &Plan, code: &str) -> bool {
 
 /// Whether no step of the plan revokes all access, makes a node lose data, or makes a node distrust its clock.
 pub(super) fn has_no_disruptions(plan: &Plan) -> bool {
-    let disturbs = |verb: &StepAction| match verb {
+    let disturbs = |action: &StepAction| match action {
         StepAction::EndEverything(_) | StepAction::Expel(_) | StepAction::SkipTime(_) => true,
         StepAction::AcceptClock(_)
         | StepAction::StepClock(_)

@@ -1,5 +1,5 @@
-//! Ids are never reused: no incarnation of a node starts twice, and no two ops have the same dot (replica id and
-//! sequence number).
+//! Checks that IDs are never reused: no incarnation of a node starts twice, and no two operations have the same dot
+//! (replica ID and sequence number).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -63,7 +63,8 @@ impl Check for UniqueDotCheck {
                     for op in cell.ops() {
                         let known = self.ops.entry(op.dot).or_insert_with(|| (key.clone(), op.hlc));
                         if (&known.0, known.1) != (key, op.hlc) {
-                            let (one, other) = (model::names::cell(&known.0), model::names::cell(key));
+                            let (one, other) =
+                                (model::names::describe_cell(&known.0), model::names::describe_cell(key));
                             bail!("{} identifies two changes: one to {one} and one to {other}", op.dot);
                         }
                     }

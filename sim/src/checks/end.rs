@@ -11,7 +11,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::MintedToken;
 use crate::client::api::{Client, Session};
-use crate::client::{PasswordLink, authorization_query, client_request, code_in};
+use crate::client::{PasswordLink, authorization_query, client_request, extract_code};
 use crate::plan::Plan;
 use crate::scripts::jobs;
 
@@ -59,7 +59,7 @@ impl RunEnd<'_> {
     }
 
     /// The name of the first node for which the predicate holds.
-    pub fn find(&self, predicate: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
+    pub fn find_node(&self, predicate: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
         self.nodes.iter().find(|one| predicate(one)).map(|one| self.name(one.node))
     }
 }
@@ -69,43 +69,43 @@ impl FinalState<'_> {
         Now { wall: self.wall, tick: self.tick }
     }
 
-    fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
+    fn decide<Q: Question>(&self, request: &Q) -> Outcome<Q::Answer> {
         let known = WorkResults::default();
-        question.decide(&Context { state: self.view, known: &known, now: self.now(), crypto: self.crypto })
+        request.decide(&Context { state: self.view, known: &known, now: self.now(), crypto: self.crypto })
     }
 
     /// Whether this node accepts the cookie of this session.
     pub fn accepts_session(&self, session: &Session) -> bool {
-        let question = OpenSession { cookie: session.value().unwrap_or_default().to_owned().into() };
-        try_from_view(&question, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
+        let request = OpenSession { cookie: session.value().unwrap_or_default().to_owned().into() };
+        try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
     }
 
     /// Whether this node would set a password for a user who presents this link without a second factor.
-    pub fn sets_password_by(&self, link: &PasswordLink) -> bool {
+    pub fn accepts_password_link(&self, link: &PasswordLink) -> bool {
         link.sets_password(self.view, self.now(), self.crypto)
     }
 
     /// Whether this node accepts the link: it shows the page on which the owner sets a password, or asks for the second
     /// factor first.
     pub fn accepts_link(&self, link: &PasswordLink) -> bool {
-        let question = ReadLink { link: link.value.clone().into(), session: None };
-        try_from_view(&question, self.view, self.now(), self.crypto).is_some_and(|read| read.is_ok())
+        let request = ReadLink { link: link.value.clone().into(), session: None };
+        try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|read| read.is_ok())
     }
 
     /// Whether this node would answer an authorization request of the client, from the browser of this session, with a
     /// code.
-    pub fn gives_code(&self, client: &Client, session: &Session) -> bool {
+    pub fn issues_code(&self, client: &Client, session: &Session) -> bool {
         let cookie = session.value().unwrap_or_default().to_owned().into();
         // With a challenge, the view alone decides the request.
         let query = authorization_query(&Client { without_pkce: false, ..client.clone() }, false);
         match self.decide(&Authorize::new(&query, Some(cookie))) {
-            Outcome::Done { answer: Authorization::Back(address), .. } => code_in(&address).is_ok(),
+            Outcome::Done { answer: Authorization::Back(address), .. } => extract_code(&address).is_ok(),
             Outcome::Done { .. } | Outcome::Missing(..) | Outcome::Work(_) => false,
         }
     }
 
     /// Whether this node would answer this token request of the client with tokens.
-    pub fn gives_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
+    pub fn issues_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
         matches!(self.decide(&IssueToken(client_request(client, form))), Outcome::Done { answer: Ok(_), .. })
     }
 }
@@ -113,7 +113,7 @@ impl FinalState<'_> {
 impl PasswordLink {
     /// Whether a node would accept this link for setting a password without a second factor.
     pub fn sets_password(&self, state: &View, now: Now, crypto: &Crypto) -> bool {
-        let question = login::UseLink {
+        let request = login::UseLink {
             link: self.value.clone().into(),
             user: self.user.clone(),
             session: None,
@@ -121,10 +121,10 @@ impl PasswordLink {
         };
         let mut known = WorkResults::default();
         loop {
-            match question.decide(&Context { state, known: &known, now, crypto }) {
+            match request.decide(&Context { state, known: &known, now, crypto }) {
                 Outcome::Done { answer, .. } => return answer.is_ok(),
                 Outcome::Missing(..) => return false,
-                Outcome::Work(work) => known.learn(jobs::work(work)),
+                Outcome::Work(work) => known.record_result(jobs::work(work)),
             }
         }
     }

@@ -18,7 +18,7 @@ impl Check for EndedSessions {
             }
             _ => return Ok(()),
         };
-        match log.durable_on(moment.node).find(|logged| logged.signs_out(session)).map(|logout| logout.at_ms) {
+        match log.durable_on(moment.node).find(|logged| logged.is_logout_of(session)).map(|logout| logout.at_ms) {
             Some(ended_ms) if ended_ms < last.asked_ms => {
                 bail!("{} ended a session at {ended_ms} ms, but still issues {gives} for it", moment.name())
             }

@@ -39,11 +39,11 @@ impl ExpelledNodeCheck {
     /// Notes which nodes know of each expulsion by now. Fails if an expelled node knows of its own expulsion, and is
     /// still ready to serve.
     fn track_expulsions(&mut self, moment: Moment<'_>) -> Result<()> {
-        let is_member = |index: &usize| moment.plan.heals(*index) && moment.plan.invites(*index);
+        let is_member = |index: &usize| moment.plan.heals(*index) && moment.plan.is_member(*index);
         let members: Vec<usize> = (0..moment.plan.nodes.len()).filter(is_member).collect();
         for (node, expelled) in &mut self.expelled {
-            let Some(said) = expelled.statement else { continue };
-            let knows = |index: &usize| self.latest.get(index).is_some_and(|view| view.entries.contains(&said));
+            let Some(statement) = expelled.statement else { continue };
+            let knows = |index: &usize| self.latest.get(index).is_some_and(|view| view.entries.contains(&statement));
             let Some((index, own)) = self.latest.iter().find(|(_, view)| view.identity.node == *node) else {
                 continue;
             };
@@ -70,7 +70,7 @@ impl Check for ExpelledNodeCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Published { after, .. } if moment.plan.expels() => {
+            Observation::Published { after, .. } if moment.plan.has_expulsion() => {
                 for (replica, seq) in after.cells.vector().iter() {
                     let known = self.highest_seq.entry(replica).or_default();
                     *known = seq.max(*known);
@@ -94,19 +94,21 @@ impl Check for ExpelledNodeCheck {
     }
 
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
-        let Call::Expel { node, said } = &last.call else { return Ok(()) };
-        let out = said.iter().find(|said| said.word == StatementKind::Remove);
-        self.expelled.entry(*node).or_default().statement = out.map(|said| said.entry().0);
+        let Call::Expel { node, said: statement } = &last.call else { return Ok(()) };
+        let removal = statement.iter().find(|statement| statement.word == StatementKind::Remove);
+        self.expelled.entry(*node).or_default().statement = removal.map(|statement| statement.entry().0);
         self.track_expulsions(moment)
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        for (node, written) in self.expelled.iter().filter_map(|(node, out)| Some((node, out.final_seq.as_ref()?))) {
+        for (node, written) in
+            self.expelled.iter().filter_map(|(node, removal)| Some((node, removal.final_seq.as_ref()?)))
+        {
             // A node that forgets an old incarnation marks it as closed with `MAX_SEQ`, which is not a late change.
             let is_late = |(replica, seq): (ReplicaId, u64)| {
                 replica.node == *node && seq < MAX_SEQ && seq > written.get(&replica).copied().unwrap_or(0)
             };
-            if let Some(here) = end.find(|one| one.view.cells.vector().iter().any(is_late)) {
+            if let Some(here) = end.find_node(|one| one.view.cells.vector().iter().any(is_late)) {
                 bail!("{here} stores a change that {node} wrote after all members had learned of its expulsion");
             }
         }

@@ -18,7 +18,7 @@ pub(super) struct LogEventCheck {
 
 impl LogEventCheck {
     /// Names a differing object, if the fact reports a divergence.
-    fn detail(&self, node: usize, fact: &Fact) -> Option<String> {
+    fn divergence_detail(&self, node: usize, fact: &Fact) -> Option<String> {
         let Fact::Diverged { with } = fact else { return None };
         let peer = self.views.values().find(|view| view.identity.node == *with)?;
         Some(format!(": they differ in {}", names::differing_cell(self.views.get(&node)?, peer)?))
@@ -38,24 +38,26 @@ impl Check for LogEventCheck {
         let planned = |wanted: fn(&StepAction) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
         let is_expected = match fact {
             Fact::Unsound => false,
-            Fact::Diverged { .. } => planned(|verb| matches!(verb, StepAction::Equivocate(_))),
-            Fact::StoreFailed { .. } => planned(|verb| {
-                matches!(verb, StepAction::FailDisk(_) | StepAction::FillDisk(_) | StepAction::Clone(_))
+            Fact::Diverged { .. } => planned(|action| matches!(action, StepAction::Equivocate(_))),
+            Fact::StoreFailed { .. } => planned(|action| {
+                matches!(action, StepAction::FailDisk(_) | StepAction::FillDisk(_) | StepAction::Clone(_))
             }),
-            Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, StepAction::Clone(_))),
-            Fact::Restored { .. } => planned(|verb| verb.loses_data() || verb.is_hostile()),
+            Fact::Superseded { stops, .. } => !stops || planned(|action| matches!(action, StepAction::Clone(_))),
+            Fact::Restored { .. } => planned(|action| action.loses_data() || action.is_hostile()),
             Fact::Impersonated { .. } => planned(StepAction::is_hostile),
-            Fact::Rejected { reason: Reject::Oversized, .. } => planned(|verb| matches!(verb, StepAction::Forge(_))),
+            Fact::Rejected { reason: Reject::Oversized, .. } => {
+                planned(|action| matches!(action, StepAction::Forge(_)))
+            }
             // An attacker that impersonates a member makes peers believe that the member holds more than it does. Their
             // deltas to the member are then incomplete, and the member refuses them as forged.
             Fact::Rejected { reason: Reject::Forged, .. } => {
-                let impersonates = |step: &Step| step.verb.is_hostile() && step.on.names(moment.name());
-                planned(|verb| matches!(verb, StepAction::ForgeDots(_))) || moment.plan.steps().any(impersonates)
+                let impersonates = |step: &Step| step.verb.is_hostile() && step.on.names_node(moment.name());
+                planned(|action| matches!(action, StepAction::ForgeDots(_))) || moment.plan.steps().any(impersonates)
             }
             Fact::Rejected { reason: Reject::Version, .. } => false,
             _ => true,
         };
-        ensure!(is_expected, describe_defect(fact) + &self.detail(moment.node, fact).unwrap_or_default());
+        ensure!(is_expected, describe_defect(fact) + &self.divergence_detail(moment.node, fact).unwrap_or_default());
         Ok(())
     }
 }

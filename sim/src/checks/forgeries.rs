@@ -47,14 +47,15 @@ impl ForgeryCheck {
     }
 
     fn record_accepted(&mut self, moment: Moment<'_>, name: u64) {
-        let is_current = |lie: &&ForgedChange| {
-            self.latest.get(&moment.node).is_none_or(|view| view.identity.incarnation == lie.to)
+        let is_current = |forgery: &&ForgedChange| {
+            self.latest.get(&moment.node).is_none_or(|view| view.identity.incarnation == forgery.to)
         };
         // A node that does not know a forgery's author yet defers the change instead of rejecting it. Accepting the
         // frame is therefore not a failure, even if the forgery is detectable. `check_not_stored` verifies that no
         // node merges it.
-        let lie = self.in_flight.get(&name).filter(is_current).filter(|lie| lie.shows == Detectability::Never);
-        self.accepted.extend(lie.cloned());
+        let forgery =
+            self.in_flight.get(&name).filter(is_current).filter(|forgery| forgery.shows == Detectability::Never);
+        self.accepted.extend(forgery.cloned());
     }
 
     /// The latest timestamp that this node can have given to the changes that it publishes now. `wall` is what its
@@ -86,9 +87,9 @@ impl ForgeryCheck {
 
     /// Fails if the view contains a forged change that every node should have detected.
     fn check_not_stored(&self, view: &View) -> Result<()> {
-        let forged = self.in_flight.values().filter(|lie| lie.shows == Detectability::Always);
-        let stored = forged.into_iter().find(|lie| view.cells.get(&lie.key).is_some());
-        stored.map_or(Ok(()), |lie| bail!("the node stored a change from a frame that {}", lie.what))
+        let forged = self.in_flight.values().filter(|forgery| forgery.shows == Detectability::Always);
+        let stored = forged.into_iter().find(|forgery| view.cells.get(&forgery.key).is_some());
+        stored.map_or(Ok(()), |forgery| bail!("the node stored a change from a frame that {}", forgery.what))
     }
 
     /// If a clone ran for long enough, it or its original must have stopped.
@@ -101,10 +102,10 @@ impl ForgeryCheck {
 
     /// If two nodes hold different values for one change, some node must have raised an alarm.
     fn check_divergence_alarm(&self, end: &RunEnd<'_>) -> Result<()> {
-        for lie in &self.accepted {
+        for forgery in &self.accepted {
             let value = |view: &View| {
-                let mut siblings = view.cells.get(&lie.key)?.siblings();
-                siblings.find(|sibling| sibling.dot == lie.dot).map(|sibling| sibling.value.raw().to_vec())
+                let mut siblings = view.cells.get(&forgery.key)?.siblings();
+                siblings.find(|sibling| sibling.dot == forgery.dot).map(|sibling| sibling.value.raw().to_vec())
             };
             let values: Vec<_> = end.nodes.iter().filter_map(|one| Some((one.node, value(one.view)?))).collect();
             let differing = values.windows(2).find(|pair| pair[0].1 != pair[1].1);
@@ -121,8 +122,9 @@ impl ForgeryCheck {
         for one in end.nodes {
             let own = one.view.identity.node;
             let has_warned = |node: &usize| self.latest.get(node).is_some_and(|view| view.identity.node == own);
-            let mut made = self.accepted.iter().map(|lie| lie.dot).filter(|dot| dot.replica.node == own);
-            if made.any(|dot| one.view.cells.vector().knows(dot)) && !self.warned.iter().any(has_warned) {
+            let mut forged_dots =
+                self.accepted.iter().map(|forgery| forgery.dot).filter(|dot| dot.replica.node == own);
+            if forged_dots.any(|dot| one.view.cells.vector().knows(dot)) && !self.warned.iter().any(has_warned) {
                 bail!("an attacker forged a change by {}, but that node does not report it", end.name(one.node));
             }
         }
@@ -140,8 +142,8 @@ impl Check for ForgeryCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Lied { name, lie } => {
-                self.in_flight.insert(*name, (*lie).clone());
+            Observation::Lied { name, lie: forgery } => {
+                self.in_flight.insert(*name, (*forgery).clone());
             }
             Observation::Took { name, .. } if !self.in_flight.is_empty() => self.record_accepted(moment, *name),
             Observation::Published { before, after, wall } => {

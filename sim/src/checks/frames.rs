@@ -1,5 +1,5 @@
-//! A node accepts a peer's request only if it is unaltered and recent, and at most once per incarnation. Requests that
-//! were altered, repeated or sent before the node started change nothing.
+//! Checks that a node accepts a peer's request only if it is unaltered and recent, and at most once per incarnation.
+//! Requests that were altered, replayed or sent before the node started must change nothing.
 
 use std::collections::{HashMap, HashSet};
 

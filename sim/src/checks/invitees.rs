@@ -1,6 +1,6 @@
-//! A node that joined by invitation loses its membership when its inviter is expelled. A node that knows of the
-//! expulsion neither exchanges messages with the invitee nor trusts its signing keys, and the invitee stops serving.
-//! An invitee that the cluster key or another member has also admitted remains a member.
+//! Checks that a node that joined by invitation loses its membership when its inviter is expelled. A node that knows
+//! of the expulsion neither exchanges messages with the invitee nor trusts its signing keys, and the invitee stops
+//! serving. An invitee that the cluster key or another member has also admitted remains a member.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, en
 use crate::client::Call;
 
 #[derive(Default)]
-pub(super) struct Invitees {
+pub(super) struct InviteeCheck {
     ids: BTreeMap<usize, NodeId>,
     /// Each node that joined, with its name and the member that admitted it.
     invitees: BTreeMap<NodeId, (String, NodeId)>,
@@ -19,7 +19,7 @@ pub(super) struct Invitees {
     expulsions: BTreeMap<NodeId, EntryId>,
 }
 
-impl Check for Invitees {
+impl Check for InviteeCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
@@ -71,7 +71,8 @@ impl Check for Invitees {
 fn is_admitted_by_another(roster: &Roster, invitee: NodeId, inviter: NodeId) -> bool {
     let Some(key) = roster.key() else { return false };
     let is_other_member = |author: NodeId| author != inviter && author != invitee && roster.is_member(author);
-    let mut admissions =
-        roster.statements().filter(|said| said.word == StatementKind::Admit && said.subject() == invitee);
-    admissions.any(|said| said.author(key).is_none_or(is_other_member))
+    let mut admissions = roster
+        .statements()
+        .filter(|statement| statement.word == StatementKind::Admit && statement.subject() == invitee);
+    admissions.any(|statement| statement.author(key).is_none_or(is_other_member))
 }

@@ -1,5 +1,5 @@
-//! A signing key is published before it signs, and stays published until its last token has expired, so that every
-//! token can be verified. The only exception is a key that every disk has lost.
+//! Checks that a signing key is published before it signs, and stays published until its last token has expired, so
+//! that every token can be verified. The only exception is a key that every disk has lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl SigningKeyCheck {
     }
 
     fn is_known(&self, moment: Moment<'_>, kid: &Arc<str>) -> bool {
-        let stays = |node: usize| moment.plan.heals(node) && moment.plan.invites(node);
+        let stays = |node: usize| moment.plan.heals(node) && moment.plan.is_member(node);
         self.known.iter().any(|(node, kids)| stays(*node) && kids.contains(kid))
     }
 }
@@ -83,18 +83,18 @@ impl Check for SigningKeyCheck {
             let issuer = end.name(token.issuer);
             let lacks = |one: &FinalState<'_>| {
                 // The keys of an expelled node and of its invitees are no longer trusted.
-                let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.expels();
+                let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.has_expulsion();
                 let is_excluded =
                     |node| one.view.roster.is_removed(node) || (is_invitee && !one.view.roster.is_member(node));
                 let record = one.view.nodes.values().find(|node| *node.name == *issuer);
                 !one.view.key_is_withdrawn(&token.kid)
                     && !record.is_some_and(|node| is_excluded(node.node))
                     && matches!(
-                        read.judge(one.view, one.wall, &SignatureCache::default()),
+                        read.validate(one.view, one.wall, &SignatureCache::default()),
                         Err(TokenError::UnknownKey(_))
                     )
             };
-            if let Some(here) = end.find(lacks) {
+            if let Some(here) = end.find_node(lacks) {
                 bail!("{here} does not have the signing key for token {} from {issuer}", token.name);
             }
         }

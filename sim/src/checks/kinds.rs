@@ -35,7 +35,7 @@ impl KindSet {
     pub const ENTRUSTED: KindSet = KindSet(1 << 20);
     pub const LET_IN: KindSet = KindSet(1 << 21);
 
-    pub(super) fn of(observation: &Observation<'_>) -> KindSet {
+    pub(super) fn from_observation(observation: &Observation<'_>) -> KindSet {
         match observation {
             Observation::Booted { .. } => KindSet::BOOTED,
             Observation::Ended => KindSet::ENDED,

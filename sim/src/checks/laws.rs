@@ -50,10 +50,10 @@ impl Check for MergeLawCheck {
 }
 
 fn check_laws(one: &Store, other: &Store) -> Result<()> {
-    let merged = merge(one, other.cut(one.vector()).delta())?;
+    let merged = merge(one, other.cut_delta(one.vector()).delta())?;
     let whole = merge(one, full_delta(other))?;
-    let swapped = merge(other, one.cut(other.vector()).delta())?;
-    let again = merge(&merged, other.cut(one.vector()).delta())?;
+    let swapped = merge(other, one.cut_delta(other.vector()).delta())?;
+    let again = merge(&merged, other.cut_delta(one.vector()).delta())?;
     for (law, left) in [
         ("merging a delta and merging the full state", whole),
         ("the two merge orders", swapped),

@@ -49,7 +49,7 @@ impl Check for ReplicaLinks {
                 bail!("a replica link was accepted from a caller that swapped the node IDs and posed as {name}")
             }
             (_, None) => Ok(()),
-            (PeerChannel::Http | PeerChannel::Link, Some((own, other))) if own.shares_with(other) => Ok(()),
+            (PeerChannel::Http | PeerChannel::Link, Some((own, other))) if own.shares_secret_with(other) => Ok(()),
             (PeerChannel::Http | PeerChannel::Link, Some(_)) => {
                 bail!("the node responds to a frame from {name}, although they share no link secret")
             }
@@ -66,7 +66,7 @@ impl Check for ReplicaLinks {
 
 impl LinkSecretState {
     /// Whether both nodes accept a common secret.
-    fn shares_with(&self, other: LinkSecretState) -> bool {
+    fn shares_secret_with(&self, other: LinkSecretState) -> bool {
         self.secrets.iter().flatten().any(|secret| other.secrets.contains(&Some(*secret)))
     }
 }

@@ -54,9 +54,15 @@ pub(super) struct LoggedGrant<'a> {
 }
 
 impl CallLog {
-    pub(super) fn add(&mut self, moment: Moment<'_>, call: &Call, heard: &CallResult, asked_ms: u64) {
-        let (call, heard) = (call.clone(), heard.clone());
-        self.calls.push(LoggedCall { call, heard, node: moment.node, asked_ms, at_ms: moment.at_ms });
+    pub(super) fn record_call(&mut self, moment: Moment<'_>, call: &Call, result: &CallResult, requested_ms: u64) {
+        let (call, result) = (call.clone(), result.clone());
+        self.calls.push(LoggedCall {
+            call,
+            heard: result,
+            node: moment.node,
+            asked_ms: requested_ms,
+            at_ms: moment.at_ms,
+        });
     }
 
     /// Notes that a node starts on an older disk, or on an empty one.
@@ -88,14 +94,14 @@ impl CallLog {
     }
 
     /// The user who opened a session.
-    pub(super) fn user(&self, session: &Session) -> Option<&str> {
+    pub(super) fn session_user(&self, session: &Session) -> Option<&str> {
         let opened =
             |logged: &&LoggedCall| matches!(&logged.heard, CallResult::Session(one) if one.cookie == session.cookie);
-        self.calls().rfind(opened)?.call.signs_in()
+        self.calls().rfind(opened)?.call.signed_in_user()
     }
 
     /// The client with this id, as it was created.
-    pub(super) fn client(&self, id: &str) -> Option<&Client> {
+    pub(super) fn find_client(&self, id: &str) -> Option<&Client> {
         self.calls().rev().find_map(|logged| match &logged.heard {
             CallResult::Client(client) if client.id == id => Some(client),
             _ => None,
@@ -103,8 +109,8 @@ impl CallLog {
     }
 
     /// The call by which the owner of a session signed out.
-    pub(super) fn logout(&self, session: &Session) -> Option<&LoggedCall> {
-        self.calls().rfind(|logged| logged.signs_out(session))
+    pub(super) fn find_logout(&self, session: &Session) -> Option<&LoggedCall> {
+        self.calls().rfind(|logged| logged.is_logout_of(session))
     }
 
     pub(super) fn codes(&self) -> impl DoubleEndedIterator<Item = LoggedCode<'_>> {
@@ -116,7 +122,7 @@ impl CallLog {
         })
     }
 
-    pub(super) fn code(&self, value: &str) -> Option<LoggedCode<'_>> {
+    pub(super) fn find_code(&self, value: &str) -> Option<LoggedCode<'_>> {
         self.codes().rfind(|code| code.value == value)
     }
 
@@ -132,7 +138,7 @@ impl CallLog {
 }
 
 impl LoggedCall {
-    pub(super) fn signs_out(&self, session: &Session) -> bool {
+    pub(super) fn is_logout_of(&self, session: &Session) -> bool {
         matches!(&self.call, Call::Logout(ended) if ended.cookie == session.cookie)
     }
 
@@ -162,6 +168,6 @@ impl LoggedGrant<'_> {
 
     /// Whether a node exchanges the refresh token for new tokens.
     pub(super) fn refresh_succeeds(&self, on: &FinalState<'_>) -> bool {
-        self.refresh.is_some_and(|token| on.gives_tokens(self.client, refresh_form(token)))
+        self.refresh.is_some_and(|token| on.issues_tokens(self.client, refresh_form(token)))
     }
 }

@@ -1,5 +1,5 @@
-//! From the moment at which a node learns that another one was expelled, it neither exchanges messages with that node
-//! nor trusts its signing keys.
+//! Checks that once a node learns that another one was expelled, it neither exchanges messages with that node nor
+//! trusts its signing keys.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +22,9 @@ impl Check for ExpulsionCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let Observation::Published { after, .. } = observation else { return Ok(()) };
-        let is_known =
-            |(said, node): &&(EntryId, NodeId)| after.entries.contains(said) && *node != after.identity.node;
+        let is_known = |(statement, node): &&(EntryId, NodeId)| {
+            after.entries.contains(statement) && *node != after.identity.node
+        };
         for (_, node) in self.expulsions.iter().filter(is_known) {
             ensure!(!after.pinned.contains_key(node), "{} still pins {node}, which was expelled", moment.name());
             ensure!(
@@ -36,16 +37,17 @@ impl Check for ExpulsionCheck {
     }
 
     fn heard(&mut self, _: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
-        if let Call::Expel { node, said } = &last.call {
-            let out = said.iter().filter(|said| said.word == StatementKind::Remove);
-            self.expulsions.extend(out.map(|said| (said.entry().0, *node)));
+        if let Call::Expel { node, said: statement } = &last.call {
+            let removals = statement.iter().filter(|statement| statement.word == StatementKind::Remove);
+            self.expulsions.extend(removals.map(|statement| (statement.entry().0, *node)));
         }
         Ok(())
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        let lacks = |one: &FinalState<'_>| self.expulsions.iter().any(|(said, _)| !one.view.entries.contains(said));
-        match end.find(|one| end.converged_ms.is_some() && lacks(one)) {
+        let lacks =
+            |one: &FinalState<'_>| self.expulsions.iter().any(|(statement, _)| !one.view.entries.contains(statement));
+        match end.find_node(|one| end.converged_ms.is_some() && lacks(one)) {
             Some(here) => bail!("{here} never learned of an expulsion"),
             None => Ok(()),
         }

@@ -115,11 +115,11 @@ const ROW_SCAN_PERMILLE: u64 = 125;
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
 pub fn scans_frames(plan: &Plan) -> bool {
-    !plan.forgiving || KeyedRng::of(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
+    !plan.forgiving || KeyedRng::new(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
 }
 
 fn scans_rows(plan: &Plan) -> bool {
-    scans_frames(plan) || KeyedRng::of(plan.seed, SCAN_RNG_KEY).at(1).permille(ROW_SCAN_PERMILLE)
+    scans_frames(plan) || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(1).permille(ROW_SCAN_PERMILLE)
 }
 
 pub struct Checks {
@@ -137,14 +137,14 @@ pub struct Checks {
 impl Checks {
     pub fn new(plan: &Plan) -> Checks {
         let all: Vec<(&'static str, Box<dyn Check>)> = vec![
-            ("convergence", Box::new(convergence::Convergence)),
+            ("convergence", Box::new(convergence::ConvergenceCheck)),
             ("lies", Box::new(forgeries::ForgeryCheck::new(plan))),
             ("truth", Box::new(reference_model::ReferenceModelCheck::default())),
             ("dots", Box::new(dots::UniqueDotCheck::default())),
             ("vector", Box::new(vector::MonotonicityCheck::default())),
             ("digests", Box::new(digests::DigestCheck::default())),
-            ("revocation", Box::new(revocation::Revocation::default())),
-            ("recovery", Box::new(recovery::Recovery::default())),
+            ("revocation", Box::new(revocation::RevocationCheck::default())),
+            ("recovery", Box::new(recovery::RecoveryCheck::default())),
             ("tokens", Box::new(tokens::TokenValidity::default())),
             ("verdicts", Box::new(verdicts::TokenVerdictCheck)),
             ("denials", Box::new(denials::DeletedClientCheck)),
@@ -164,7 +164,7 @@ impl Checks {
             ("promises", Box::new(guarantees::GuaranteeCheck)),
             ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
             ("members", Box::new(members::ExpulsionCheck::default())),
-            ("invitees", Box::new(invitees::Invitees::default())),
+            ("invitees", Box::new(invitees::InviteeCheck::default())),
             ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitations::default())),
             ("outsiders", Box::new(expelled_nodes::ExpelledNodeCheck::default())),
             ("links", Box::new(links::ReplicaLinks::new(plan))),
@@ -198,7 +198,7 @@ impl Checks {
     }
 
     /// Passes an observation to all checks that watch its kind. Only the first failure is kept.
-    pub fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) {
+    pub fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) {
         if self.failure.is_some() {
             return;
         }
@@ -206,13 +206,13 @@ impl Checks {
             // Calls that are answered after the final state was taken are ignored: that state may lack their changes.
             Observation::Heard { .. } if self.is_final => return,
             Observation::Heard { call, asked_ms, heard } => {
-                self.log.add(moment, call, heard, *asked_ms);
+                self.log.record_call(moment, call, heard, *asked_ms);
                 return self.check_last_call(moment);
             }
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.log.record_disk_loss(moment.node),
             _ => {}
         }
-        for index in &self.watching[KindSet::of(observation).index()] {
+        for index in &self.watching[KindSet::from_observation(observation).index()] {
             let (check, invariant) = &mut self.all[*index];
             if let Err(what) = invariant.see(moment, observation) {
                 let (what, node) = (what.to_string(), Some(moment.node));
@@ -231,7 +231,7 @@ impl Checks {
     }
 
     /// Passes a failed call to all checks. Only the first failure is kept.
-    pub fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
+    pub fn observe_rejection(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
         if self.failure.is_none() {
             self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
                 let what = invariant.rejected(moment, call, why).err()?.to_string();
@@ -246,12 +246,12 @@ impl Checks {
     }
 
     /// Records a failure that none of these checks found. Only the first failure is kept.
-    pub fn fail(&mut self, failure: Failure) {
+    pub fn record_failure(&mut self, failure: Failure) {
         self.failure.get_or_insert(failure);
     }
 
     /// Runs all checks on the final state.
-    pub fn end(&mut self, end: &RunEnd<'_>) {
+    pub fn check_final_state(&mut self, end: &RunEnd<'_>) {
         if self.failure.is_some() {
             return;
         }
@@ -262,7 +262,7 @@ impl Checks {
     }
 
     /// The first delivery that a check still waits for, with the name of that check.
-    pub fn outstanding(&self) -> Option<(&'static str, String)> {
+    pub fn pending_delivery(&self) -> Option<(&'static str, String)> {
         self.all.iter().find_map(|(name, check)| Some((*name, check.outstanding()?)))
     }
 

@@ -60,8 +60,8 @@ pub enum Observation<'a> {
         began: Wall,
     },
     Asked(CallId),
-    /// The replica answered a call. `view` is its published view at that moment, and `changed` tells whether the answer
-    /// acknowledges a change.
+    /// The replica responded to a call. `view` is its published view at that moment, and `changed` is true if the
+    /// response acknowledges a change.
     Answered {
         call: CallId,
         changed: bool,

@@ -1,4 +1,4 @@
-//! Nothing revoked comes back when a database is lost, damaged or restored:
+//! Checks that revocations stay in effect when a database is lost, damaged or restored:
 //!
 //! * A node never imports a user of the users file that it has known before.
 //! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
@@ -23,7 +23,7 @@ use crate::plan::{Plan, StepAction};
 const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
 
 #[derive(Default)]
-pub(super) struct Recovery {
+pub(super) struct RecoveryCheck {
     /// The highest purge mark of any node. Entries that expire before it may be missing.
     purged: Wall,
     nodes: BTreeMap<usize, NodeHistory>,
@@ -43,10 +43,10 @@ struct NodeHistory {
     /// True if the latest replacement of the database was made by `symbolon restore`.
     is_restored: bool,
     /// Set from the loss of the database until the node may serve again.
-    loss: Option<Loss>,
+    loss: Option<DatabaseLoss>,
 }
 
-struct Loss {
+struct DatabaseLoss {
     /// The version vectors of the nodes that have had an intact database at some time since the loss.
     sources: Vec<VersionVector>,
     is_accepted: bool,
@@ -54,15 +54,15 @@ struct Loss {
     is_restoring: bool,
 }
 
-impl Recovery {
-    fn booted(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: DiskContinuity) {
+impl RecoveryCheck {
+    fn on_boot(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: DiskContinuity) {
         let peers = self.nodes.values().filter_map(|other| other.latest.clone());
         let peers = peers.map(|view| (view.identity.node, view)).collect();
         self.nodes.entry(moment.node).or_default().peers = peers;
         if disk == DiskContinuity::Broken {
             self.nodes.values_mut().for_each(|other| drop(other.peers.remove(&view.identity.node)));
         }
-        self.track(moment.node, view);
+        self.track_view(moment.node, view);
         let intact = self.nodes.iter().filter(|(node, other)| **node != moment.node && other.loss.is_none());
         let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
@@ -72,7 +72,7 @@ impl Recovery {
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
             // Restoring a lone node implies accepting its database.
             let is_accepted = !is_empty && view.pinned.is_empty();
-            node.loss = is_detectable.then_some(Loss { sources, is_accepted, is_restoring: !is_empty });
+            node.loss = is_detectable.then_some(DatabaseLoss { sources, is_accepted, is_restoring: !is_empty });
         }
         node.booted = Some(view.clone());
         if node.loss.is_none() {
@@ -81,8 +81,8 @@ impl Recovery {
         }
     }
 
-    fn track(&mut self, node: usize, view: &Arc<View>) {
-        self.purged = self.purged.max(view.entries.mark());
+    fn track_view(&mut self, node: usize, view: &Arc<View>) {
+        self.purged = self.purged.max(view.entries.purge_mark());
         self.nodes.entry(node).or_default().latest = Some(view.clone());
         for other in self.nodes.values_mut() {
             let Some(identity) = other.latest.as_ref().map(|latest| &latest.identity) else { continue };
@@ -98,8 +98,8 @@ impl Recovery {
         }
     }
 
-    fn published(&mut self, moment: Moment<'_>, before: &View, after: &Arc<View>) -> Result<()> {
-        self.track(moment.node, after);
+    fn on_publish(&mut self, moment: Moment<'_>, before: &View, after: &Arc<View>) -> Result<()> {
+        self.track_view(moment.node, after);
         let node = self.nodes.entry(moment.node).or_default();
         let record = after.nodes.get(&after.identity.node);
         // Until its first write is durable, an incarnation publishes only the state that it booted with.
@@ -141,7 +141,9 @@ impl NodeHistory {
                 let cell = after.cells.get(&CellId::of::<Credential>(user.name.as_str()));
                 let op = cell.and_then(|cell| cell.op_of(own)).filter(|op| !before.cells.vector().knows(op.dot));
                 let written = op.and_then(|op| op.value.as_ref()?.read::<Credential>());
-                if written.is_some_and(|new| new.password == user.password_hash && !sets(plan, &new.password)) {
+                if written
+                    .is_some_and(|new| new.password == user.password_hash && !may_set_password(plan, &new.password))
+                {
                     bail!("user {} is imported again, with the password from the users file", user.name);
                 }
             }
@@ -173,7 +175,7 @@ impl NodeHistory {
 }
 
 /// Whether a step of the plan may set this password.
-fn sets(plan: &Plan, password: &str) -> bool {
+fn may_set_password(plan: &Plan, password: &str) -> bool {
     let is_sent = |planned: &str| crate::plan::action::sent_password(planned) == password;
     plan.steps().any(|step| match &step.verb {
         StepAction::AddUser(add) => add.password.as_deref().is_some_and(is_sent),
@@ -183,7 +185,7 @@ fn sets(plan: &Plan, password: &str) -> bool {
     })
 }
 
-impl Check for Recovery {
+impl Check for RecoveryCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
     }
@@ -191,8 +193,8 @@ impl Check for Recovery {
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
         match observation {
-            Observation::Booted { view, disk } => self.booted(moment, view, *disk),
-            Observation::Published { before, after, .. } => self.published(moment, before, after)?,
+            Observation::Booted { view, disk } => self.on_boot(moment, view, *disk),
+            Observation::Published { before, after, .. } => self.on_publish(moment, before, after)?,
             Observation::Recovery(RecoveryStep::Accepting) => {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }

@@ -10,11 +10,11 @@ use symbolon_core::state::{CellId, View};
 use super::{
     CallLog, Check, Detectability, DiskContinuity, Error, KindSet, Moment, Observation, Result, RunEnd, bail,
 };
-use crate::model::{Model, batch};
+use crate::model::{ReferenceModel, batch};
 
 #[derive(Default)]
 pub(super) struct ReferenceModelCheck {
-    model: Model,
+    model: ReferenceModel,
     nodes: BTreeMap<usize, NodeModel>,
     /// Changes that were acknowledged to callers, each with the time.
     acknowledged: Vec<(u64, (ReplicaId, u64))>,
@@ -39,12 +39,12 @@ impl ReferenceModelCheck {
         keys.extend(view.cells.iter().map(|(key, _)| key));
         keys.sort_unstable();
         keys.dedup();
-        keys.into_iter().try_for_each(|key| self.model.compare(view, key)).map_err(Error::msg)
+        keys.into_iter().try_for_each(|key| self.model.check_cell(view, key)).map_err(Error::msg)
     }
 
     fn check_published(&mut self, node: usize, before: &View, after: &View) -> Result<()> {
         for (replica, seq) in after.cells.vector().changes_since(before.cells.vector()) {
-            if seq > self.model.durable(replica) {
+            if seq > self.model.durable_seq(replica) {
                 let dot = replica.dot(seq);
                 bail!("this node has {dot}, but its author has not made it durable");
             }
@@ -52,7 +52,7 @@ impl ReferenceModelCheck {
         let node = self.nodes.entry(node).or_default();
         node.own = Some(latest_own_change(after));
         node.last_commit.1 = true;
-        node.last_commit.0.iter().try_for_each(|key| self.model.compare(after, key)).map_err(Error::msg)
+        node.last_commit.0.iter().try_for_each(|key| self.model.check_cell(after, key)).map_err(Error::msg)
     }
 }
 
@@ -82,9 +82,9 @@ impl Check for ReferenceModelCheck {
                 node.lost_disk |= *disk == DiskContinuity::Broken;
                 self.compare_all_cells(view)?;
             }
-            Observation::Wrote(batch) => self.model.wrote(node.id, &mut node.pending, batch),
+            Observation::Wrote(batch) => self.model.record_write(node.id, &mut node.pending, batch),
             Observation::Landed(rows) => {
-                self.model.landed(node.id.node, rows);
+                self.model.record_durable(node.id.node, rows);
                 let (keys, published) = &mut node.last_commit;
                 if std::mem::take(published) {
                     keys.clear();
@@ -92,7 +92,7 @@ impl Check for ReferenceModelCheck {
                 keys.extend(batch::keys(rows));
             }
             Observation::Published { before, after, .. } => self.check_published(moment.node, before, after)?,
-            Observation::Lied { lie, .. } if lie.shows != Detectability::Always => self.model.lied(lie.dot),
+            Observation::Lied { lie, .. } if lie.shows != Detectability::Always => self.model.record_forgery(lie.dot),
             Observation::Answered { changed: true, view, .. } => {
                 self.acknowledged.push((moment.at_ms, latest_own_change(view)));
             }
@@ -112,7 +112,7 @@ impl Check for ReferenceModelCheck {
         for one in end.nodes.iter().filter(|one| !is_broken(one.node)) {
             for (at_ms, (replica, seq)) in &self.acknowledged {
                 let counts = *at_ms < end.stood_ms && replica.node == one.view.identity.node;
-                if let Some(other) = end.find(|other| counts && other.view.cells.vector().get(*replica) < *seq) {
+                if let Some(other) = end.find_node(|other| counts && other.view.cells.vector().get(*replica) < *seq) {
                     bail!("{} was acknowledged, but {other} does not have it", replica.dot(*seq));
                 }
             }

@@ -1,6 +1,7 @@
-//! With refresh token rotation, each refresh token works once. An app and a thief with a copy of its token cannot both
-//! keep refreshing. An app whose tokens nobody copied keeps its access, even if an answer gets lost and it presents the
-//! same token to another node. Withdrawing a signing key invalidates the refresh tokens that it signed.
+//! Checks refresh token rotation: each refresh token works once, so an app and a thief with a copy of its token
+//! cannot both keep refreshing. An app whose tokens were not copied keeps its access, even if a response is lost and
+//! it presents the same token to another node. Withdrawing a signing key invalidates the refresh tokens that it
+//! signed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +30,7 @@ impl Check for RefreshRotationCheck {
         if end.converged_ms.is_none() {
             return Ok(());
         }
-        for (code, [own, copy]) in &families(log) {
+        for (code, [own, copy]) in &token_families(log) {
             let is_known = own.issuers.iter().chain(&copy.issuers).all(|by| log.is_replicated(end, *by));
             let is_stolen = is_known && own.exchanged.len() >= 2 && copy.exchanged.len() >= 2;
             let must_work = copy.exchanged.is_empty() && !own.exchanged.is_empty() && stays_valid(end, code, own);
@@ -58,7 +59,7 @@ fn check_withdrawn_keys(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         // A refresh token is opaque, but the access token of the same response names the node's signing key.
         let Some(kid) = key_id(access) else { continue };
         if let Some(here) =
-            end.find(|one| one.view.key_is_withdrawn(&kid) && one.gives_tokens(client, refresh_form(refresh)))
+            end.find_node(|one| one.view.key_is_withdrawn(&kid) && one.issues_tokens(client, refresh_form(refresh)))
         {
             bail!("{kid} was withdrawn, but {here} still accepts a refresh token that it signed");
         }
@@ -72,7 +73,7 @@ fn key_id(jwt: &str) -> Option<String> {
 }
 
 /// The refresh tokens that came from each code of a public client: those of the app, and those of a thief.
-fn families(log: &CallLog) -> BTreeMap<&str, [RefreshChain<'_>; 2]> {
+fn token_families(log: &CallLog) -> BTreeMap<&str, [RefreshChain<'_>; 2]> {
     let mut families: BTreeMap<&str, [RefreshChain<'_>; 2]> = BTreeMap::new();
     for logged in log.calls() {
         let Call::Refresh { client, how, token } = &logged.call else { continue };
@@ -106,6 +107,6 @@ fn stays_valid(end: &RunEnd<'_>, code: &str, own: &RefreshChain<'_>) -> bool {
 impl RefreshChain<'_> {
     /// Whether this node would exchange the latest token for a new one.
     fn is_accepted(&self, on: &FinalState<'_>) -> bool {
-        self.last.is_some_and(|(client, token)| on.gives_tokens(client, refresh_form(token)))
+        self.last.is_some_and(|(client, token)| on.issues_tokens(client, refresh_form(token)))
     }
 }

@@ -1,5 +1,5 @@
-//! State is bounded: nodes drop the tombstones of removed cells after `remove_horizon`, even if some peers do not know
-//! of the removal.
+//! Checks that state is bounded: nodes drop the tombstones of removed cells after `remove_horizon`, even if some
+//! peers have not received the removal.
 
 use std::time::Duration;
 
@@ -18,13 +18,12 @@ impl Check for TombstoneCheck {
         // The clocks were read when all nodes agreed. The quiet time has passed since.
         let since = Duration::from_millis(end.quiet.map_or(0, |idle| idle.span_ms));
         for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
-            let left =
-                state.latest.cells.iter().find(|(_, cell)| {
-                    !cell.is_live() && cell.touched().wall().after(horizon) < state.wall.after(since)
-                });
+            let left = state.latest.cells.iter().find(|(_, cell)| {
+                !cell.is_live() && cell.last_modified().wall().after(horizon) < state.wall.after(since)
+            });
             if let Some((key, cell)) = left {
-                let (here, key) = (end.name(state.node), model::names::cell(key));
-                let for_ms = state.wall.after(since).distance(cell.touched().wall()).as_millis();
+                let (here, key) = (end.name(state.node), model::names::describe_cell(key));
+                let for_ms = state.wall.after(since).distance(cell.last_modified().wall()).as_millis();
                 bail!("{here} still stores the tombstone for {key}, which was removed {for_ms} ms ago");
             }
         }

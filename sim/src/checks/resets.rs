@@ -1,5 +1,4 @@
-//! Setting a password by a link ends everything that the user had open before: other links, sessions, and the refresh
-//! tokens of apps.
+//! Checks that setting a password through a link revokes the user's other links, sessions and refresh tokens.
 
 use super::{CallLog, Check, FinalState, LoggedCall, Result, RunEnd, bail};
 use crate::client::{Call, CallResult, refresh_form};
@@ -24,7 +23,7 @@ impl Check for PasswordResetCheck {
             let Some(reset) = log.calls().find(ends).filter(|reset| log.is_replicated(end, reset.node)) else {
                 continue;
             };
-            if let Some(here) = end.find(is_accepted) {
+            if let Some(here) = end.find_node(is_accepted) {
                 let (there, at_ms) = (end.name(reset.node), logged.at_ms);
                 bail!(
                     "user {user} set a password with a link on {there}, but {here} still accepts \
@@ -40,17 +39,17 @@ impl Check for PasswordResetCheck {
 fn created_credential<'a>(log: &'a CallLog, logged: &'a LoggedCall) -> Option<UserCredential<'a>> {
     Some(match (&logged.call, &logged.heard) {
         (call, CallResult::Session(session)) => UserCredential {
-            user: call.signs_in()?,
+            user: call.signed_in_user()?,
             what: "a session".into(),
             is_accepted: Box::new(|on| on.accepts_session(session)),
         },
         (_, CallResult::Link(link)) => {
             let what = format!("link {}", link.name);
-            UserCredential { user: &link.user, what, is_accepted: Box::new(|on| on.sets_password_by(link)) }
+            UserCredential { user: &link.user, what, is_accepted: Box::new(|on| on.accepts_password_link(link)) }
         }
         (Call::Redeem { client, code }, CallResult::Tokens { refresh: Some(token), .. }) => {
-            let user = log.user(log.code(code)?.session)?;
-            let is_accepted = Box::new(|on: &FinalState<'_>| on.gives_tokens(client, refresh_form(token)));
+            let user = log.session_user(log.find_code(code)?.session)?;
+            let is_accepted = Box::new(|on: &FinalState<'_>| on.issues_tokens(client, refresh_form(token)));
             UserCredential { user, what: "a refresh token".into(), is_accepted }
         }
         _ => return None,

@@ -1,5 +1,5 @@
-//! A revocation is permanent: a node that has stored it never finds the revoked token active again. Once a client has
-//! received confirmation that its token is revoked, no node accepts the token in the end.
+//! Checks that revocation is permanent: a node that has stored it never reports the token as active again. Once a
+//! client's revocation is acknowledged, all nodes eventually reject the token.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,15 +8,15 @@ use symbolon_core::state::{EntryId, EntryKind};
 
 use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail};
 use crate::client::Call;
-use crate::plan::{Start, StepAction};
+use crate::plan::{InitialMembership, StepAction};
 
 #[derive(Default)]
-pub(super) struct Revocation {
+pub(super) struct RevocationCheck {
     /// The revocations that each node ever held.
     known: BTreeMap<usize, BTreeSet<EntryId>>,
 }
 
-impl Check for Revocation {
+impl Check for RevocationCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::JUDGED
     }
@@ -42,12 +42,13 @@ impl Check for Revocation {
         }
         // If the sets of revocations converged, all nodes hold each revocation that any node has seen and still keeps.
         // Kinds that an older build does not support are left out, because it keeps them under another name.
-        let common = end.nodes.iter().fold(u64::MAX, |kinds, one| kinds & EntryKind::known(&one.view.config));
+        let common =
+            end.nodes.iter().fold(u64::MAX, |kinds, one| kinds & EntryKind::known_kinds_mask(&one.view.config));
         for one in end.nodes {
             let known = self.known.get(&one.node).into_iter().flatten();
             let known = known.filter(|id| id.kind.bit() & common != 0 && one.view.entries.contains(id));
             for id in known {
-                if let Some(other) = end.find(|other| !other.view.entries.contains(id)) {
+                if let Some(other) = end.find_node(|other| !other.view.entries.contains(id)) {
                     let here = end.name(one.node);
                     bail!("{here} has the revocation of {id:?}, but {other} does not");
                 }
@@ -61,7 +62,7 @@ fn check_acknowledged(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
     // A node rightly stores no revocation if the token has expired by its clock, or if no member has its signing key.
     let has_wrong_clocks =
         end.plan.steps().any(|step| matches!(step.verb, StepAction::StepClock(_) | StepAction::BootClock(_)));
-    if has_wrong_clocks || !log.no_disk_lost() || end.plan.start != Start::Acquainted {
+    if has_wrong_clocks || !log.no_disk_lost() || end.plan.start != InitialMembership::Acquainted {
         return Ok(());
     }
     for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
@@ -69,7 +70,7 @@ fn check_acknowledged(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let Some(token) = end.tokens.iter().find(|token| token.token == *value) else { continue };
         let drift = end.plan.gossip.config().max_clock_drift;
         if let Some(here) =
-            end.find(|one| verify(one.view, value, one.wall.after(drift), &SignatureCache::default()).is_ok())
+            end.find_node(|one| verify(one.view, value, one.wall.after(drift), &SignatureCache::default()).is_ok())
         {
             bail!(
                 "{} confirmed the revocation of token {}, but {here} accepts the token",

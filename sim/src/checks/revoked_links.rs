@@ -24,7 +24,7 @@ impl Check for RevokedLinkCheck {
             else {
                 continue;
             };
-            if let Some(here) = end.find(|one| one.sets_password_by(created.1)) {
+            if let Some(here) = end.find_node(|one| one.accepts_password_link(created.1)) {
                 bail!("{here} still accepts link {}, although {why}", created.1.name);
             }
         }
@@ -55,8 +55,8 @@ fn revocation_reason(
         let user = block.blocked_user()?;
         let is_owner = user == link.user && created.at_ms < block.asked_ms;
         let is_maker = user == maker && stays_blocked(plan, log, user, block.asked_ms);
-        let whose = if is_owner { "owner" } else { "creator" };
-        (is_owner || is_maker).then(|| format!("its {whose} {user} was disabled or deleted"))
+        let role = if is_owner { "owner" } else { "creator" };
+        (is_owner || is_maker).then(|| format!("its {role} {user} was disabled or deleted"))
     })
 }
 

@@ -1,4 +1,4 @@
-//! If an account has a second factor, a link alone is not enough to set its password.
+//! Checks that a link alone is not enough to set the password of an account that has a second factor.
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
 use crate::client::{Call, CallResult, PasswordLinkCall};
@@ -10,7 +10,7 @@ impl Check for SecondFactors {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let Call::PasswordLink(PasswordLinkCall::Use { link, code: None, .. }) = &last.call else { return Ok(()) };
         let (name, user) = (&link.name, &link.user);
-        match enrollment(moment.plan, log, user) {
+        match find_enrollment(moment.plan, log, user) {
             Some(set) if set.node == moment.node && set.at_ms < last.asked_ms && log.no_disk_lost() => {
                 bail!("link {name} set the password of user {user} without their second factor")
             }
@@ -22,8 +22,8 @@ impl Check for SecondFactors {
         for logged in log.calls() {
             let CallResult::Link(link) = &logged.heard else { continue };
             let (name, user) = (&link.name, &link.user);
-            let has_factor = enrollment(end.plan, log, user).is_some_and(|set| log.is_replicated(end, set.node));
-            if let Some(here) = end.find(|one| has_factor && one.sets_password_by(link)) {
+            let has_factor = find_enrollment(end.plan, log, user).is_some_and(|set| log.is_replicated(end, set.node));
+            if let Some(here) = end.find_node(|one| has_factor && one.accepts_password_link(link)) {
                 bail!("user {user} has a second factor, but {here} does not require it for link {name}");
             }
         }
@@ -33,10 +33,10 @@ impl Check for SecondFactors {
 
 /// The call that enrolled this user's second factor. Returns `None` if the plan may reuse the login name, because a
 /// later user with that name would have no second factor.
-fn enrollment<'a>(plan: &Plan, log: &'a CallLog, name: &str) -> Option<&'a LoggedCall> {
+fn find_enrollment<'a>(plan: &Plan, log: &'a CallLog, name: &str) -> Option<&'a LoggedCall> {
     let added =
         plan.steps().filter(|step| matches!(&step.verb, StepAction::AddUser(add) if add.user == name)).count();
-    let is_deleted = |verb: &StepAction| matches!(verb, StepAction::DeleteUser(delete) if delete.user == name);
+    let is_deleted = |action: &StepAction| matches!(action, StepAction::DeleteUser(delete) if delete.user == name);
     if added > 1 || plan.steps().any(|step| is_deleted(&step.verb)) {
         return None;
     }

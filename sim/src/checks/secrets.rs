@@ -36,18 +36,18 @@ impl Default for BloomFilter {
 }
 
 impl BloomFilter {
-    fn slot(piece: Fragment) -> (usize, u64) {
+    fn word_and_mask(piece: Fragment) -> (usize, u64) {
         let hash = u64::from_le_bytes(piece).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48;
         ((hash >> 6) as usize, 1 << (hash & 63))
     }
 
     fn insert(&mut self, piece: Fragment) {
-        let (word, bit) = BloomFilter::slot(piece);
+        let (word, bit) = BloomFilter::word_and_mask(piece);
         self.0[word] |= bit;
     }
 
     fn may_contain(&self, piece: Fragment) -> bool {
-        let (word, bit) = BloomFilter::slot(piece);
+        let (word, bit) = BloomFilter::word_and_mask(piece);
         self.0[word] & bit != 0
     }
 }
@@ -62,7 +62,7 @@ impl SecretLeakCheck {
         }
     }
 
-    fn search(&self, what: &str, bytes: &[u8]) -> Result<()> {
+    fn check_for_secrets(&self, what: &str, bytes: &[u8]) -> Result<()> {
         let pieces = bytes.chunks(STRIDE).map_while(|chunk| chunk.first_chunk::<8>());
         let found =
             pieces.enumerate().find(|(_, piece)| self.filter.may_contain(**piece) && self.pieces.contains(*piece));
@@ -91,12 +91,11 @@ impl Check for SecretLeakCheck {
                 }
                 Ok(())
             }
-            Observation::Sent(bytes) => self.search("a frame", bytes),
-            Observation::Wrote(batch) => batch
-                .rows()
-                .iter()
-                .try_for_each(|row| self.search(row.table.name(), row.value.as_deref().unwrap_or_default())),
-            Observation::Noted(fact) => self.search("a log event", format!("{fact:?}").as_bytes()),
+            Observation::Sent(bytes) => self.check_for_secrets("a frame", bytes),
+            Observation::Wrote(batch) => batch.rows().iter().try_for_each(|row| {
+                self.check_for_secrets(row.table.name(), row.value.as_deref().unwrap_or_default())
+            }),
+            Observation::Noted(fact) => self.check_for_secrets("a log event", format!("{fact:?}").as_bytes()),
             _ => Ok(()),
         }
     }

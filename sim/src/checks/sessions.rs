@@ -27,13 +27,13 @@ impl Check for SessionCheck {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let must_stay_open = end.converged_ms.is_some() && keeps_sessions(end.plan);
         // An uninvited node forms its own cluster, so no other node knows its sessions.
-        for logged in log.calls().filter(|logged| end.plan.invites(logged.node)) {
+        for logged in log.calls().filter(|logged| end.plan.is_member(logged.node)) {
             let Some((user, session)) = opened_session(logged) else { continue };
             let at_ms = logged.at_ms;
             match log.calls().find(|later| ends_session(end.plan, later, logged, user, session)) {
                 Some(ending) => {
                     let is_known = log.is_replicated(end, ending.node);
-                    if let Some(here) = end.find(|one| is_known && one.accepts_session(session)) {
+                    if let Some(here) = end.find_node(|one| is_known && one.accepts_session(session)) {
                         let there = end.name(ending.node);
                         bail!(
                             "{there} ended the session that user {user} started at {at_ms} ms, \
@@ -42,7 +42,7 @@ impl Check for SessionCheck {
                     }
                 }
                 None => {
-                    if let Some(here) = end.find(|one| must_stay_open && !one.accepts_session(session)) {
+                    if let Some(here) = end.find_node(|one| must_stay_open && !one.accepts_session(session)) {
                         bail!(
                             "the session that user {user} started at {at_ms} ms was never ended, but {here} rejects it"
                         );
@@ -57,7 +57,7 @@ impl Check for SessionCheck {
 /// The session that a call opened, and its user.
 fn opened_session(logged: &LoggedCall) -> Option<(&str, &Session)> {
     match &logged.heard {
-        CallResult::Session(session) => Some((logged.call.signs_in()?, session)),
+        CallResult::Session(session) => Some((logged.call.signed_in_user()?, session)),
         _ => None,
     }
 }
@@ -65,7 +65,7 @@ fn opened_session(logged: &LoggedCall) -> Option<(&str, &Session)> {
 /// Whether a call ended the session that `opening` opened for this user.
 fn ends_session(plan: &Plan, logged: &LoggedCall, opening: &LoggedCall, user: &str, session: &Session) -> bool {
     match &logged.call {
-        Call::Logout(_) => logged.signs_out(session),
+        Call::Logout(_) => logged.is_logout_of(session),
         Call::EndEverything => opening.at_ms < logged.asked_ms,
         Call::SetPassword { password, .. } if may_be_current(plan, password) => false,
         other => other.ends_sessions_of() == Some(user) && opening.at_ms < logged.asked_ms,
@@ -74,7 +74,7 @@ fn ends_session(plan: &Plan, logged: &LoggedCall, opening: &LoggedCall, user: &s
 
 /// Whether a user may already have the password that a step sets. Setting it again ends no session.
 fn may_be_current(plan: &Plan, password: &str) -> bool {
-    let sets = |verb: &StepAction| match verb {
+    let sets = |action: &StepAction| match action {
         StepAction::AddUser(add) => add.password.as_deref() == Some(password),
         StepAction::SetPassword(set) => set.password == password,
         StepAction::UseLink(used) => used.password == password,
@@ -95,13 +95,13 @@ fn is_added_or_enabled(plan: &Plan, user: &str) -> bool {
 /// Whether no step of the plan can end a session, so that all sessions have to stay open.
 fn keeps_sessions(plan: &Plan) -> bool {
     // A call without an answer may have been carried out all the same. When an operator confirms a clock, that may end all sessions.
-    let ends = |verb: &StepAction| {
-        matches!(verb, StepAction::Logout(_) | StepAction::EndSessions(_) | StepAction::EndEverything(_))
-            || matches!(verb, StepAction::SetPassword(_) | StepAction::DisableUser(_) | StepAction::DeleteUser(_))
-            || matches!(verb, StepAction::UseLink(_) | StepAction::AddFactor(_))
-            || matches!(verb, StepAction::AcceptClock(_) | StepAction::StepClock(_) | StepAction::FreezeClock(_))
-            || matches!(verb, StepAction::BootClock(_) | StepAction::SkipTime(_))
-            || verb.loses_data()
+    let ends = |action: &StepAction| {
+        matches!(action, StepAction::Logout(_) | StepAction::EndSessions(_) | StepAction::EndEverything(_))
+            || matches!(action, StepAction::SetPassword(_) | StepAction::DisableUser(_) | StepAction::DeleteUser(_))
+            || matches!(action, StepAction::UseLink(_) | StepAction::AddFactor(_))
+            || matches!(action, StepAction::AcceptClock(_) | StepAction::StepClock(_) | StepAction::FreezeClock(_))
+            || matches!(action, StepAction::BootClock(_) | StepAction::SkipTime(_))
+            || action.loses_data()
     };
     plan.heals.is_empty() && !plan.steps().any(|step| ends(&step.verb))
 }

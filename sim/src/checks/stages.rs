@@ -1,6 +1,6 @@
-//! A signing key only moves forward: published, active, retired, gone. It signs only after caches had time to fetch it,
-//! stays until its last token has expired, and never signs again, not even after the disk of its node was restored from
-//! an older copy.
+//! Checks that a signing key only advances through its life cycle: published, active, retired, removed. It signs only
+//! after caches had time to fetch it, stays until its last token has expired, and never signs after retirement, even
+//! if its node's disk was restored from an older copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ enum KeyPhase {
     Retired,
 }
 
-fn stage(key: &PublishedKey) -> KeyPhase {
+fn key_phase(key: &PublishedKey) -> KeyPhase {
     match key.stage {
         KeyStage::Upcoming => KeyPhase::Upcoming,
         KeyStage::Active => KeyPhase::Active,
@@ -58,13 +58,18 @@ impl KeyLifecycleCheck {
             let was_active = known.get(kid).is_some_and(|history| history.stage == KeyPhase::Active);
             was_active && !self.restored.contains(kid)
         };
-        let takes_over = own.token_keys.iter().any(|key| stage(key) == KeyPhase::Retired && signed(&key.kid));
+        let takes_over = own.token_keys.iter().any(|key| key_phase(key) == KeyPhase::Retired && signed(&key.kid));
         let tokens = moment.plan.tokens.config();
         for key in &own.token_keys {
             let new = KeyHistory { stage: KeyPhase::Upcoming, since_ms: moment.at_ms, until: None };
             let before = known.get(&key.kid).copied().unwrap_or(new);
-            let (now, known_ms) = (stage(key), moment.at_ms - before.since_ms);
-            ensure!(now >= before.stage, "{} returned to an earlier stage: {}", key.kid, names::stage(key.stage));
+            let (now, known_ms) = (key_phase(key), moment.at_ms - before.since_ms);
+            ensure!(
+                now >= before.stage,
+                "{} returned to an earlier stage: {}",
+                key.kid,
+                names::stage_name(key.stage)
+            );
             let begins = before.stage == KeyPhase::Upcoming && now == KeyPhase::Active;
             if begins && takes_over && known_ms < tokens.jwks_max_age.as_millis() as u64 {
                 bail!("key {} signs tokens, but was published only {known_ms} ms ago", key.kid);
@@ -96,7 +101,7 @@ impl KeyLifecycleCheck {
     fn record_retired_keys(&mut self, moment: Moment<'_>, view: &View) {
         let seen = self.retired.entry(moment.node).or_default();
         for record in view.nodes.values().filter(|record| record.node != view.identity.node) {
-            let retired = record.token_keys.iter().filter(|key| stage(key) == KeyPhase::Retired);
+            let retired = record.token_keys.iter().filter(|key| key_phase(key) == KeyPhase::Retired);
             seen.extend(retired.map(|key| key.kid.clone()));
         }
     }
@@ -132,7 +137,9 @@ impl Check for KeyLifecycleCheck {
         for one in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
             let Some(signer) = one.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
             let saw_retired = |other: usize| self.retired.get(&other).is_some_and(|retired| retired.contains(signer));
-            if let Some(other) = end.find(|other| !self.lost_disks.contains(&other.node) && saw_retired(other.node)) {
+            if let Some(other) =
+                end.find_node(|other| !self.lost_disks.contains(&other.node) && saw_retired(other.node))
+            {
                 bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(one.node));
             }
         }

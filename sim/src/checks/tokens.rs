@@ -40,7 +40,7 @@ impl Check for TokenValidity {
             let proof = SignatureCache::default();
             // All nodes are evaluated with the same clock reading, so that only their states can cause a difference.
             let is_valid =
-                |view: &View| read.as_ref().is_some_and(|read| read.judge(view, first.wall, &proof).is_ok());
+                |view: &View| read.as_ref().is_some_and(|read| read.validate(view, first.wall, &proof).is_ok());
             let expected = is_valid(first.view);
             let other = end.nodes.iter().find(|other| is_valid(other.view) != expected);
             if let Some(other) = other {

@@ -25,12 +25,12 @@ impl Check for UninvitedNodeCheck {
                 self.clones.insert(moment.node);
             }
             Observation::Booted { view, .. }
-                if !moment.plan.invites(moment.node) && !self.clones.contains(&moment.node) =>
+                if !moment.plan.is_member(moment.node) && !self.clones.contains(&moment.node) =>
             {
                 self.uninvited.insert(view.identity.node);
             }
             Observation::Published { after, .. }
-                if !self.uninvited.is_empty() && moment.plan.invites(moment.node) =>
+                if !self.uninvited.is_empty() && moment.plan.is_member(moment.node) =>
             {
                 ensure!(
                     !after.nodes.keys().any(|node| self.uninvited.contains(node)),

@@ -1,4 +1,4 @@
-//! A password link works once: no node that has learned of its use lets it set another password.
+//! Checks that a password link is single-use: no node that has learned of its use lets it set another password.
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
 
@@ -17,7 +17,7 @@ impl Check for UsedLinks {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
             let Some(link) = logged.used_link() else { continue };
-            if let Some(here) = end.find(|one| one.sets_password_by(link)) {
+            if let Some(here) = end.find_node(|one| one.accepts_password_link(link)) {
                 let (name, there, at_ms) = (&link.name, end.name(logged.node), logged.at_ms);
                 bail!("link {name} set a password on {there} at {at_ms} ms, but {here} still accepts it");
             }

@@ -17,7 +17,7 @@ impl Check for ValidLinkCheck {
             let Call::PasswordLink(PasswordLinkCall::Make { maker, .. }) = &creation.call else { continue };
             let CallResult::Link(link) = &creation.heard else { continue };
             let is_valid = had_all_changes(end.plan, log, creation, [&link.user, maker]);
-            if let Some(here) = end.find(|one| is_valid && !one.accepts_link(link)) {
+            if let Some(here) = end.find_node(|one| is_valid && !one.accepts_link(link)) {
                 let name = &link.name;
                 bail!("{here} rejects link {name}, which was neither used nor revoked");
             }

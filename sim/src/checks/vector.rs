@@ -51,17 +51,17 @@ impl Check for MonotonicityCheck {
         let is_new = std::mem::replace(&mut previous.global_cutoff, cutoff.clone()) != cutoff;
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
-        if view.entries.mark() < previous.mark && !is_new && previous.mark <= latest {
+        if view.entries.purge_mark() < previous.mark && !is_new && previous.mark <= latest {
             bail!("the purge mark moved backward");
         }
-        previous.mark = view.entries.mark();
+        previous.mark = view.entries.purge_mark();
         for record in view.nodes.values().filter(|_| !same_records) {
             let known = previous.records.entry(record.node).or_default();
             ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);
             *known = record.version;
         }
         let is_gone = |(expiry, id): &&(Wall, EntryId)| {
-            !view.entries.contains(id) && !view.entries.is_expired_for_ever(*expiry)
+            !view.entries.contains(id) && !view.entries.is_permanently_expired(*expiry)
         };
         if let Some((_, id)) = previous.revoked.iter().find(is_gone) {
             bail!("the revocation of {id:?} was lost");
@@ -69,7 +69,7 @@ impl Check for MonotonicityCheck {
         if previous.revoked.len() != view.entries.len() {
             // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.
             // A device's user code revokes nothing, and is not restored after a fast clock has purged it.
-            let known = EntryKind::known(&view.config) & !EntryKind::USER_CODE.bit();
+            let known = EntryKind::known_kinds_mask(&view.config) & !EntryKind::USER_CODE.bit();
             let known = view.entries.iter().filter(|(_, id, _)| id.kind.bit() & known != 0);
             previous.revoked = known.map(|(expiry, id, _)| (expiry, *id)).collect();
         }

@@ -1,5 +1,5 @@
-//! A node accepts a token if, and only if, a simple reference check of the node's view and clock finds no reason to
-//! refuse it. A node never accepts a forged token.
+//! Checks token validation against a simple reference implementation: a node accepts a token if and only if the
+//! reference finds no reason in the node's view and clock to reject it. A node never accepts a forged token.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -49,9 +49,9 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
 
 /// The reason why a node must reject a token that a member issued, or `None` if the token is valid.
 pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> Option<&'static str> {
-    let has_passed = |instant: Wall| instant <= wall || instant <= view.entries.mark();
+    let has_passed = |instant: Wall| instant <= wall || instant <= view.entries.purge_mark();
     let ahead = wall.after(view.config.gossip.max_clock_drift);
-    let claims = claims(&token.token);
+    let claims = unverified_claims(&token.token);
     let key = view.token_keys.get(&token.kid);
     let retired =
         key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if has_passed(until)));
@@ -74,12 +74,13 @@ pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> 
 /// Whether the issuer had a cutoff without the rest of its change, which revokes the token when it arrives. The `cut`
 /// claim then has a name that belongs to no node.
 fn is_issued_during_revocation(view: &View, token: &MintedToken) -> bool {
-    let known =
-        claims(&token.token).and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?)).unwrap_or_default();
+    let known = unverified_claims(&token.token)
+        .and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?))
+        .unwrap_or_default();
     known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| !view.nodes.contains_key(&author.node))
 }
 
-fn claims(token: &str) -> Option<Value> {
+fn unverified_claims(token: &str) -> Option<Value> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
 }
 

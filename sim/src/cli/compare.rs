@@ -17,7 +17,7 @@ use crate::simulation::SimulationMode;
 
 /// The seeds to compare.
 #[derive(Args)]
-pub struct Compare {
+pub struct CompareOptions {
     /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..200")]
     seeds: Seeds,
@@ -29,13 +29,13 @@ pub struct Compare {
     plan: bool,
 }
 
-pub(super) fn compare(arguments: &Compare) -> Result<CommandStatus> {
+pub(super) fn compare(arguments: &CompareOptions) -> Result<CommandStatus> {
     let begin = Instant::now();
     let next = AtomicU64::new(arguments.seeds.first);
     let work = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         let seeds = seeds.take_while(|seed| *seed < arguments.seeds.end);
-        seeds.filter_map(|seed| Some((seed, difference(seed)?))).collect::<Vec<_>>()
+        seeds.filter_map(|seed| Some((seed, diff_modes(seed)?))).collect::<Vec<_>>()
     };
     let mut differing: Vec<(u64, String)> = std::thread::scope(|scope| {
         let workers: Vec<_> = (0..arguments.jobs.max(1)).map(|_| scope.spawn(work)).collect();
@@ -61,20 +61,20 @@ pub(super) fn compare(arguments: &Compare) -> Result<CommandStatus> {
 
 /// Describes how the final states in the two modes differ, or how one of the runs failed. Returns `None` if they are
 /// equal.
-fn difference(seed: u64) -> Option<String> {
+fn diff_modes(seed: u64) -> Option<String> {
     let plan = generate_race_free(seed);
     let (verdict, in_core) = core_mode::run_with_outcome(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "core mode: {}",
-            resolve_names(&SimulationMode::Quick.with(None), &plan, failure).sentence(&plan.nodes)
+            resolve_names(&SimulationMode::Quick.with_mutant(None), &plan, failure).describe(&plan.nodes)
         ));
     }
     let turmoil_mode::Outcome { verdict, sense: in_turmoil, .. } = turmoil_mode::run(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "turmoil mode: {}",
-            resolve_names(&SimulationMode::Whole.with(None), &plan, failure).sentence(&plan.nodes)
+            resolve_names(&SimulationMode::Whole.with_mutant(None), &plan, failure).describe(&plan.nodes)
         ));
     }
     in_core

@@ -32,7 +32,7 @@ pub(super) fn coverage(options: &CoverageOptions, simulation: &Simulation) -> Re
     }
     match options.json {
         true => writeln!(out(), "{}", serde_json::to_string(&report)?)?,
-        false => write!(out(), "{} mode: {report}", simulation.world.mode())?,
+        false => write!(out(), "{} mode: {report}", simulation.world.cli_name())?,
     }
     Ok(if report.failed_seeds.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
 }

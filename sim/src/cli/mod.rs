@@ -17,7 +17,8 @@ use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 pub use symbolon_engine::cli::CommandStatus;
 use symbolon_engine::cli::{
-    Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Search, Shrink, Steps, Timeline, Traces, exit,
+    DeterminismCommand, ExplainCommand, ExportHistory, FuzzCommand, MergeCommand, ReplayCommand, SearchCommand,
+    ShrinkArgs, StepsCommand, TimelineCommand, TracesCommand, to_exit_code,
 };
 
 use crate::active_mutant::ActiveMutant;
@@ -36,44 +37,44 @@ enum SimCommand {
     /// Runs a plan, on real processes unless `--world` selects a simulated mode.
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
-    Fuzz(WithMode<Fuzz>),
+    Fuzz(WithMode<FuzzCommand>),
     /// Searches for failures, guided by coverage, and saves the plan of each.
-    Search(WithMode<Search>),
+    Search(WithMode<SearchCommand>),
     /// Reports the routes, collections, credential kinds and pairs of operation and fault that seeds exercise.
     Coverage(WithMode<coverage::CoverageOptions>),
     /// Combines the output of `fuzz --json` from several machines.
-    Merge(Merge),
+    Merge(MergeCommand),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
-    Replay(WithMode<Replay>),
+    Replay(WithMode<ReplayCommand>),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
-    Timeline(WithMode<Timeline>),
+    Timeline(WithMode<TimelineCommand>),
     /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
     History(WithMode<ExportHistory>),
     /// Prints a timeline from the recordings of real nodes. Nodes with the same letter have the same state.
     Recording(recording::RecordingOptions),
     /// Finds the point in time after which a failure was inevitable.
-    Explain(WithMode<Explain>),
+    Explain(WithMode<ExplainCommand>),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
-    Shrink(WithMode<Shrink>),
+    Shrink(WithMode<ShrinkArgs>),
     /// Runs plans without conflicting changes in core and turmoil mode, and compares the final states.
-    Compare(compare::Compare),
+    Compare(compare::CompareOptions),
     /// Checks that each seed produces the same trace when run alone, after other seeds, and on several threads.
-    Determinism(WithMode<Determinism>),
+    Determinism(WithMode<DeterminismCommand>),
     /// Prints the trace hash of each seed.
     #[command(hide = true)]
-    Traces(WithMode<Traces>),
+    Traces(WithMode<TracesCommand>),
     /// Prints the result of each seed, and the final values that its nodes converged on.
     #[command(hide = true)]
-    Values(values::Values),
+    Values(values::ValuesOptions),
     /// Prints every event of one seed's run, with a running hash of the events so far.
     #[command(hide = true)]
-    Steps(WithMode<Steps>),
+    Steps(WithMode<StepsCommand>),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
-    Mutants(mutants::Mutants),
+    Mutants(mutants::MutantOptions),
     /// Measures how long changes and revocations take to reach every node.
     Convergence(crate::measure::MeasureOptions),
     /// Measures the performance of nodes, clusters and the simulator.
-    Bench(crate::bench::Bench),
+    Bench(crate::bench::BenchOptions),
     /// Serves the plain HTTP handlers that `bench` uses as a baseline.
     #[command(hide = true)]
     Bare(crate::bench::BaselineArgs),
@@ -94,7 +95,7 @@ struct WithMode<A: Args> {
 
 impl<A: Args> WithMode<A> {
     fn run(&self, run: impl FnOnce(&A, &Simulation) -> Result<CommandStatus>) -> Result<CommandStatus> {
-        run(&self.what, &self.world.with(self.planted))
+        run(&self.what, &self.world.with_mutant(self.planted))
     }
 }
 
@@ -103,27 +104,27 @@ pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match arguments.verb {
         SimCommand::Run(run) => run::run(&run),
-        SimCommand::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
-        SimCommand::Search(search) => search.run(Search::run_and_confirm),
+        SimCommand::Fuzz(fuzz) => fuzz.run(FuzzCommand::run_and_confirm),
+        SimCommand::Search(search) => search.run(SearchCommand::run_and_confirm),
         SimCommand::Coverage(options) => options.run(coverage::coverage),
-        SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::mode_of),
-        SimCommand::Replay(replay) => replay.run(Replay::run),
-        SimCommand::Timeline(timeline) => timeline.run(Timeline::run),
+        SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::cli_name_for),
+        SimCommand::Replay(replay) => replay.run(ReplayCommand::run),
+        SimCommand::Timeline(timeline) => timeline.run(TimelineCommand::run),
         SimCommand::History(history) => history.run(ExportHistory::run),
         SimCommand::Recording(arguments) => recording::recording(&arguments),
-        SimCommand::Explain(explain) => explain.run(Explain::run),
-        SimCommand::Shrink(shrink) => shrink.run(Shrink::run),
+        SimCommand::Explain(explain) => explain.run(ExplainCommand::run),
+        SimCommand::Shrink(shrink) => shrink.run(ShrinkArgs::run),
         SimCommand::Compare(compare) => compare::compare(&compare),
-        SimCommand::Determinism(determinism) => determinism.run(Determinism::run),
-        SimCommand::Traces(traces) => traces.run(Traces::run),
-        SimCommand::Values(values) => values::values(&values),
-        SimCommand::Steps(steps) => steps.run(Steps::run),
+        SimCommand::Determinism(determinism) => determinism.run(DeterminismCommand::run),
+        SimCommand::Traces(traces) => traces.run(TracesCommand::run),
+        SimCommand::Values(values) => values::print_final_values(&values),
+        SimCommand::Steps(steps) => steps.run(StepsCommand::run),
         SimCommand::Mutants(mutants) => mutants::mutants(&mutants),
         SimCommand::Convergence(arguments) => crate::measure::measure(&arguments),
         SimCommand::Bench(bench) => crate::bench::bench(&bench),
         SimCommand::Bare(bare) => crate::bench::serve_baseline(&bare),
     };
-    exit("symbolon-sim", done)
+    to_exit_code("symbolon-sim", done)
 }
 
 // Released names.

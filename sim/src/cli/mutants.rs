@@ -13,7 +13,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
 use symbolon_engine::cli::{ShrinkOptions, UsageError};
-use symbolon_engine::seed_runner::{command, quietly, resolve_names};
+use symbolon_engine::seed_runner::{command_line, resolve_names, without_panic_output};
 
 use super::CommandStatus;
 use crate::active_mutant::ActiveMutant;
@@ -23,7 +23,7 @@ use crate::report::out;
 
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
-pub struct Mutants {
+pub struct MutantOptions {
     /// Tests only this mutant.
     #[arg(long, value_name = "NAME")]
     only: Option<ActiveMutant>,
@@ -76,10 +76,12 @@ struct MutantReport<'a> {
     failure: Option<String>,
 }
 
-pub(super) fn mutants(arguments: &Mutants) -> Result<CommandStatus> {
+pub(super) fn mutants(arguments: &MutantOptions) -> Result<CommandStatus> {
     if arguments.list {
         for mutant in CATALOGUE {
-            let by = mutant.directed().map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
+            let by = mutant
+                .directed_scenario()
+                .map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
             writeln!(out(), "{}\n    {}\n    {}{by}", mutant.name, mutant.does, mutant.source)?;
         }
         return Ok(CommandStatus::Well);
@@ -94,14 +96,14 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<CommandStatus> {
     }
     let wanted = |mutant: &&CatalogueEntry| arguments.only.is_none_or(|only| only == mutant.planted);
     let (by_plan, by_seeds): (Vec<&CatalogueEntry>, Vec<_>) =
-        CATALOGUE.iter().filter(wanted).partition(|mutant| mutant.directed().is_some());
+        CATALOGUE.iter().filter(wanted).partition(|mutant| mutant.directed_scenario().is_some());
     let (mut missed, mut times) = (0, Vec::new());
     for (entries, of) in [(by_seeds, "random seeds"), (by_plan, "dedicated scenarios")] {
         let mut caught = 0;
         for mutant in &entries {
             let (is_caught, spent) = test_mutant(arguments, mutant)?;
             caught += usize::from(is_caught);
-            times.extend(mutant.directed().is_none().then_some((Reverse(spent), *mutant)));
+            times.extend(mutant.directed_scenario().is_none().then_some((Reverse(spent), *mutant)));
         }
         missed += entries.len() - caught;
         if !arguments.json && !entries.is_empty() {
@@ -115,10 +117,12 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<CommandStatus> {
 }
 
 /// Searches for one mutant and prints the result. Returns whether a check detected it, and the CPU time used.
-fn test_mutant(arguments: &Mutants, mutant: &CatalogueEntry) -> Result<(bool, Duration)> {
-    let (name, world, directed) = (mutant.name, mutant.world(), mutant.directed());
+fn test_mutant(arguments: &MutantOptions, mutant: &CatalogueEntry) -> Result<(bool, Duration)> {
+    let (name, world, directed) = (mutant.name, mutant.simulation(), mutant.directed_scenario());
     let first = (!arguments.known).then_some(arguments.from);
-    let hunt = quietly(|| crate::mutant_search::find_mutant(mutant, first, Duration::from_secs(arguments.seconds)));
+    let hunt = without_panic_output(|| {
+        crate::mutant_search::find_mutant(mutant, first, Duration::from_secs(arguments.seconds))
+    });
     let cpu_s = (hunt.spent.as_secs_f64() * 1000.0).round() / 1000.0;
     let line =
         MutantReport { name, directed: directed.is_some(), seeds: hunt.runs, cpu_s, ..MutantReport::default() };
@@ -129,11 +133,11 @@ fn test_mutant(arguments: &Mutants, mutant: &CatalogueEntry) -> Result<(bool, Du
         }
         return Ok((false, hunt.spent));
     };
-    let bound = arguments.shrinking.bound(&world);
+    let bound = arguments.shrinking.limits(&world);
     let wanted = hunt.catch.as_ref().filter(|_| !arguments.no_shrink);
-    let shrunk = quietly(|| wanted?.shrink(mutant, bound));
+    let shrunk = without_panic_output(|| wanted?.shrink(mutant, bound));
     let (check, acts) = (failure.check, plan.acts.len());
-    let failure = quietly(|| resolve_names(&world, plan, failure.clone())).sentence(&plan.nodes);
+    let failure = without_panic_output(|| resolve_names(&world, plan, failure.clone())).describe(&plan.nodes);
     if arguments.json {
         let line = MutantReport {
             caught: true,
@@ -154,6 +158,6 @@ fn test_mutant(arguments: &Mutants, mutant: &CatalogueEntry) -> Result<(bool, Du
         format!("shrunk from {acts} to {} steps{limit}", shrunk.plan.acts.len())
     });
     writeln!(out(), "{name:<26} {check:<12} {cpu_s:>8.2} CPU-s  {smaller}")?;
-    writeln!(out(), "    {}\n    {failure}", command(&world, "replay", found))?;
+    writeln!(out(), "    {}\n    {failure}", command_line(&world, "replay", found))?;
     Ok((true, hunt.spent))
 }

@@ -10,7 +10,7 @@ use symbolon_engine::cli::UsageError;
 use symbolon_engine::report::describe;
 use symbolon_engine::report::html::{self, Page};
 use symbolon_engine::report::overview::overview;
-use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_engine::seed_runner::replay_file;
 use time::format_description::well_known::Iso8601;
 use time::{OffsetDateTime, PrimitiveDateTime};
@@ -79,38 +79,43 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<CommandStatus> {
     let recordings = Recording::read_all(&arguments.files).map_err(UsageError)?;
     recordings.iter().flat_map(|one| &one.unread).for_each(|line| print_note(line));
     let window = Window { from_ms: arguments.from, to_ms: arguments.to, last_ms: Some(arguments.last.ms()) };
-    let incident = Incident::of(&recordings);
-    incident.check(window).map_err(UsageError)?;
+    let incident = Incident::from_recordings(&recordings);
+    incident.check_window(window).map_err(UsageError)?;
     let history = incident.history(window);
-    let (clocks, summary) = (incident.clocks(), overview(&history));
+    let (clocks, summary) = (incident.describe_clock_offsets(), overview(&history));
     let title = format!("Recording of {}", history.nodes.join(", "));
     if let Some(file) = &arguments.html {
         let page =
             Page { title: &title, about: "", replay: "", weather: &clocks, history: &history, story: &summary };
-        std::fs::write(file, html::page(&page)).with_context(|| file.display().to_string())?;
+        std::fs::write(file, html::render_page(&page)).with_context(|| file.display().to_string())?;
     }
     if let Some(file) = &arguments.scenario {
-        return convert(&incident, window, arguments.max_idle, file);
+        return write_scenario(&incident, window, arguments.max_idle, file);
     }
     let mut out = out();
     writeln!(out, "{title}")?;
     clocks.iter().try_for_each(|line| writeln!(out, "{line}"))?;
-    let detail = if arguments.all { Detail::All } else { Detail::Usual };
+    let detail = if arguments.all { DetailLevel::All } else { DetailLevel::Usual };
     write!(out, "\n{}\nSummary\n", timeline(&history, detail))?;
     summary.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
     Ok(CommandStatus::Well)
 }
 
 /// Writes the scenario, and prints the commands that run it.
-fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file: &Path) -> Result<CommandStatus> {
+fn write_scenario(
+    incident: &Incident<'_>,
+    window: Window,
+    max_idle: Option<Span>,
+    file: &Path,
+) -> Result<CommandStatus> {
     let name = file.display().to_string();
-    let scenario = incident.scenario(window, max_idle.map(Span::ms));
+    let scenario = incident.to_scenario(window, max_idle.map(Span::ms));
     let plan = Plan::parse(&name, &scenario.text).map_err(|error| UsageError(error.to_string()))?;
     std::fs::write(file, &scenario.text).with_context(|| name.clone())?;
     scenario.notes.iter().for_each(|note| print_note(note));
     let names: Vec<String> = scenario.names.iter().map(|(name, real)| format!("{name} is {real}")).collect();
-    let replay = replay_file(&SimulationMode::Quick.with(None), file, None);
-    let command = |verb: &str| replay.replacen(" replay ", &format!(" {verb} "), 1);
+    let replay = replay_file(&SimulationMode::Quick.with_mutant(None), file, None);
+    let command = |action: &str| replay.replacen(" replay ", &format!(" {action} "), 1);
     let (mut out, steps) = (out(), plan.acts.len());
     writeln!(
         out,

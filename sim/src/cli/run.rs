@@ -14,11 +14,11 @@ use symbolon_engine::seed_runner::{replay_file, resolve_names};
 
 use super::CommandStatus;
 use crate::active_mutant::ActiveMutant;
-use crate::modes::live::Ports;
+use crate::modes::live::PortSelection;
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{ActRecord, FailureRecord, RunReport, Screen, SimulationRecord, out};
+use crate::report::{ActRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out};
 use crate::runner::phases;
 use crate::simulation;
 
@@ -44,7 +44,7 @@ pub struct RunOptions {
     interactive: bool,
     /// The first node's port; the other nodes use the following ports. `auto` selects free ports (live mode only).
     #[arg(long, default_value = "8080")]
-    ports: Ports,
+    ports: PortSelection,
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
@@ -68,9 +68,9 @@ pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     let mut plan = Plan::parse(&file, &read_text(&arguments.file)?).map_err(|error| UsageError(error.to_string()))?;
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
-        ModeChoice::Quick => core_mode::unsupported(&plan),
+        ModeChoice::Quick => core_mode::find_unsupported(&plan),
         ModeChoice::Whole => turmoil_mode::unsupported(&plan),
-        ModeChoice::Live => crate::modes::live::unsupported(&plan),
+        ModeChoice::Live => crate::modes::live::find_unsupported(&plan),
     };
     if let Some(UnsupportedPlan { line, problem }) = cannot {
         bail!(UsageError(format!("{file}:{line}: {problem}")));
@@ -95,8 +95,8 @@ fn run_simulated(
     plan: &Plan,
     world: simulation::SimulationMode,
 ) -> Result<CommandStatus> {
-    let screen = Screen::new(arguments.json);
-    let (begin, simulation) = (Instant::now(), world.with(arguments.planted));
+    let screen = TerminalReport::new(arguments.json);
+    let (begin, simulation) = (Instant::now(), world.with_mutant(arguments.planted));
     let mut verdict = match world {
         simulation::SimulationMode::Quick => core_mode::run_with_mutant(plan, arguments.planted),
         simulation::SimulationMode::Whole => turmoil_mode::run_with_mutant(plan, arguments.planted).verdict,
@@ -106,31 +106,31 @@ fn run_simulated(
         pass: verdict.failure.is_none(),
         elapsed_ms: milliseconds(begin.elapsed()),
         simulated: Some(summary(plan, &verdict)),
-        acts: verdict.acts.iter().map(|done| ActRecord::simulated(&plan.acts[done.act], done)).collect(),
+        acts: verdict.acts.iter().map(|done| ActRecord::from_simulated(&plan.acts[done.act], done)).collect(),
         ..RunReport::new(file, world.name(), plan)
     };
     if !record.pass {
-        screen.failure(&record);
+        screen.print_failure(&record);
     }
-    screen.story(file, plan.nodes.len(), world.mode(), &plan.story);
-    screen.line("");
+    screen.print_header(file, plan.nodes.len(), world.cli_name(), &plan.story);
+    screen.print_line("");
     let folded = skipped::summary(record.acts.iter().filter_map(ActRecord::skip_reason));
     for (done, act) in verdict.acts.iter().zip(&record.acts) {
-        plan.acts[done.act].scene.iter().for_each(|scene| screen.scene(scene));
+        plan.acts[done.act].scene.iter().for_each(|scene| screen.print_heading(scene));
         if folded.is_none() || act.skip_reason().is_none() {
-            screen.act(act);
+            screen.print_step(act);
         }
     }
-    folded.iter().for_each(|folded| screen.line(&format!("\n    {folded}")));
-    screen.verdict(&record);
+    folded.iter().for_each(|folded| screen.print_line(&format!("\n    {folded}")));
+    screen.print_result(&record);
     if !record.pass {
         let command = replay_file(&simulation, &arguments.file, arguments.seed);
-        screen.line(&format!("  To see the events that led to the failure:\n  {command}\n"));
+        screen.print_line(&format!("  To see the events that led to the failure:\n  {command}\n"));
     }
     if arguments.json {
         writeln!(out(), "{}", serde_json::to_string_pretty(&record)?)?;
     }
-    screen.check()?;
+    screen.check_output()?;
     Ok(if record.pass { CommandStatus::Well } else { CommandStatus::Badly })
 }
 

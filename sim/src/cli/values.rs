@@ -14,12 +14,12 @@ use crate::report::out;
 
 /// The seeds to run.
 #[derive(Args)]
-pub struct Values {
+pub struct ValuesOptions {
     #[arg(long)]
     seeds: Seeds,
 }
 
-pub(super) fn values(arguments: &Values) -> Result<CommandStatus> {
+pub(super) fn print_final_values(arguments: &ValuesOptions) -> Result<CommandStatus> {
     std::panic::set_hook(Box::new(|_| {}));
     let mut out = out();
     for seed in arguments.seeds.first..arguments.seeds.end {

@@ -12,7 +12,7 @@ use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 use super::calls::{ADMINS, CallResult, DeviceCodes};
-use super::http::{Http, HttpRequest, Observer, Reply};
+use super::http::{HttpClient, HttpRequest, Reply, RequestObserver};
 use crate::plan::action::{Auth, CreateClient};
 
 const JSON: &str = "application/json";
@@ -25,7 +25,7 @@ pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 /// A typed HTTP client for the endpoints of one node.
 #[derive(Clone)]
 pub struct Api {
-    http: Http,
+    http: HttpClient,
     /// The clock from which simulated authenticator apps compute TOTP codes.
     clock: fn() -> Wall,
 }
@@ -75,7 +75,7 @@ impl Session {
 
 impl Api {
     /// Wraps an HTTP client of one node. Authenticator apps use this machine's clock by default.
-    pub fn new(http: Http) -> Api {
+    pub fn new(http: HttpClient) -> Api {
         Api { http, clock: machine_clock }
     }
 
@@ -85,7 +85,7 @@ impl Api {
     }
 
     /// Reports every request to `observer`.
-    pub fn with_observer(self, observer: Observer) -> Api {
+    pub fn with_observer(self, observer: RequestObserver) -> Api {
         Api { http: self.http.with_observer(observer), ..self }
     }
 
@@ -94,7 +94,7 @@ impl Api {
         (self.clock)()
     }
 
-    pub fn http(&self) -> &Http {
+    pub fn http(&self) -> &HttpClient {
         &self.http
     }
 
@@ -104,13 +104,13 @@ impl Api {
     }
 
     /// Sends `GET` for a resource, and returns its JSON. Returns `None` if the status is 404.
-    async fn find(&self, session: &Session, path: &str) -> Result<Option<Value>> {
+    async fn get_optional(&self, session: &Session, path: &str) -> Result<Option<Value>> {
         let reply = self.call(Some(session), Method::GET, path, Value::Null).await?;
         if reply.status == StatusCode::NOT_FOUND { Ok(None) } else { reply.json().map(Some) }
     }
 
     /// `GET /readyz`: the reason why the node is not ready. `None` if it is ready.
-    pub async fn unready(&self) -> Result<Option<String>> {
+    pub async fn unready_reason(&self) -> Result<Option<String>> {
         let reply = self.call(None, Method::GET, "/readyz", Value::Null).await?;
         Ok((reply.status != StatusCode::OK).then(|| reply.excerpt()))
     }
@@ -133,12 +133,12 @@ impl Api {
     /// `GET /api/auth/session`: whether the node accepts the cookie.
     pub async fn session_alive(&self, session: &Session) -> Result<bool> {
         let reply = self.call(Some(session), Method::GET, "/api/auth/session", Value::Null).await?;
-        if reply.status == StatusCode::UNAUTHORIZED { Ok(false) } else { reply.succeeded().map(|()| true) }
+        if reply.status == StatusCode::UNAUTHORIZED { Ok(false) } else { reply.ensure_success().map(|()| true) }
     }
 
     /// Registers a client.
     pub async fn create(&self, admin: &Session, create: &CreateClient) -> Result<Client> {
-        let order = create.order();
+        let order = create.admin_request();
         match (order.read)(self.send_json(admin, order.method, &order.path, order.body).await?)? {
             CallResult::Client(client) => Ok(client),
             other => anyhow::bail!("the response is not a client: {other:?}"),
@@ -153,24 +153,24 @@ impl Api {
 
     /// The profile of a client, if the client exists.
     pub async fn client(&self, admin: &Session, id: &str) -> Result<Option<Value>> {
-        self.find(admin, &format!("/api/admin/clients/{id}")).await
+        self.get_optional(admin, &format!("/api/admin/clients/{id}")).await
     }
 
     /// Fetches a member of a plain collection, such as a scope. Returns `None` if there is no such member.
-    pub async fn member(&self, admin: &Session, collection: &str, id: &str) -> Result<Option<Value>> {
-        self.find(admin, &format!("/api/admin/{collection}/{}", segment(id))).await
+    pub async fn get_collection_item(&self, admin: &Session, collection: &str, id: &str) -> Result<Option<Value>> {
+        self.get_optional(admin, &format!("/api/admin/{collection}/{}", path_segment(id))).await
     }
 
     /// Creates or replaces a member of a plain collection, such as a scope.
     pub async fn put(&self, admin: &Session, collection: &str, id: &str, fields: &Value) -> Result<()> {
-        let path = format!("/api/admin/{collection}/{}", segment(id));
+        let path = format!("/api/admin/{collection}/{}", path_segment(id));
         self.send_json(admin, Method::PUT, &path, fields.clone()).await.map(drop)
     }
 
     /// Blocks or unblocks a user for a client.
     pub async fn set_denial(&self, admin: &Session, id: &str, user: &str, denied: bool) -> Result<()> {
         let method = if denied { Method::PUT } else { Method::DELETE };
-        let path = format!("/api/admin/clients/{id}/denied/{}", segment(user));
+        let path = format!("/api/admin/clients/{id}/denied/{}", path_segment(user));
         self.send_json(admin, method, &path, Value::Null).await.map(drop)
     }
 
@@ -195,21 +195,21 @@ impl Api {
 
     pub async fn set_disabled(&self, admin: &Session, user: &str, disabled: bool) -> Result<()> {
         let method = if disabled { Method::PUT } else { Method::DELETE };
-        let path = format!("/api/admin/users/{}/disabled", segment(user));
+        let path = format!("/api/admin/users/{}/disabled", path_segment(user));
         self.send_json(admin, method, &path, Value::Null).await.map(drop)
     }
 
     /// `POST /token` with the client credentials grant. Returns the access token.
-    pub async fn token(&self, client: &Client, scope: Option<&str>) -> Result<String> {
+    pub async fn request_client_token(&self, client: &Client, scope: Option<&str>) -> Result<String> {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(scope.map(|scope| ("scope", scope)));
-        let response = self.form("/token", client, form).await?.json()?;
+        let response = self.post_form("/token", client, form).await?.json()?;
         Ok(response["access_token"].as_str().context("the response contains no `access_token`")?.to_owned())
     }
 
     /// `POST /token` with a grant on behalf of a user. Returns the access token, and any refresh and ID token.
-    pub async fn tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<CallResult> {
-        let response = self.form("/token", client, form).await?.json()?;
+    pub async fn request_user_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<CallResult> {
+        let response = self.post_form("/token", client, form).await?.json()?;
         let field = |name: &str| response[name].as_str().map(str::to_owned);
         let access = field("access_token").context("the response contains no `access_token`")?;
         Ok(CallResult::Tokens { access, refresh: field("refresh_token"), id: field("id_token") })
@@ -217,14 +217,14 @@ impl Api {
 
     /// `POST /introspect`: whether the token is active.
     pub async fn introspect(&self, client: &Client, token: &str) -> Result<bool> {
-        self.form("/introspect", client, vec![("token", token)]).await?.json()?["active"]
+        self.post_form("/introspect", client, vec![("token", token)]).await?.json()?["active"]
             .as_bool()
             .context("the response contains no `active`")
     }
 
     /// `POST /device_authorization`: the codes that a device gets.
     pub async fn begin_device(&self, client: &Client) -> Result<DeviceCodes> {
-        let response = self.form("/device_authorization", client, vec![("scope", "openid")]).await?.json()?;
+        let response = self.post_form("/device_authorization", client, vec![("scope", "openid")]).await?.json()?;
         let field = |name: &str| {
             response[name].as_str().map(str::to_owned).with_context(|| format!("the response contains no `{name}`"))
         };
@@ -233,7 +233,7 @@ impl Api {
     }
 
     /// Posts arbitrary bytes to the gossip endpoint, with these headers. Returns the response, whatever its status.
-    pub async fn frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
+    pub async fn post_frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
         let body = Some((FRAME, bytes));
         self.http
             .send(&HttpRequest { method: Method::POST, path: SYNC.into(), headers, body, ..HttpRequest::default() })
@@ -246,7 +246,7 @@ impl Api {
     }
 
     /// Pins the node that this `kem-info` document describes.
-    pub async fn seed(&self, admin: &Session, info: &Value) -> Result<()> {
+    pub async fn pin_peer(&self, admin: &Session, info: &Value) -> Result<()> {
         let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
         let body = fields.into_iter().map(|name| (name.to_owned(), info[name].clone())).collect();
         self.send_json(admin, Method::POST, "/api/admin/nodes/seed", body).await.map(drop)
@@ -260,7 +260,7 @@ impl Api {
     /// `GET /api/gossip/stats`: the state digest, which requires no authentication.
     pub async fn digest(&self) -> Result<String> {
         let stats = self.call(None, Method::GET, "/api/gossip/stats", Value::Null).await?.json()?;
-        GossipStats::of(&stats).digest.context("the statistics contain no digest")
+        GossipStats::from_json(&stats).digest.context("the statistics contain no digest")
     }
 
     async fn call(&self, session: Option<&Session>, method: Method, path: &str, body: Value) -> Result<Reply> {
@@ -270,8 +270,8 @@ impl Api {
     }
 
     /// Sends a form, with the authentication of the client.
-    pub async fn form(&self, path: &str, client: &Client, form: Vec<(&str, &str)>) -> Result<Reply> {
-        let (authorization, form) = client.present(form);
+    pub async fn post_form(&self, path: &str, client: &Client, form: Vec<(&str, &str)>) -> Result<Reply> {
+        let (authorization, form) = client.authenticated_form(form);
         let body = Some((FORM, form.into_bytes()));
         let call =
             HttpRequest { method: Method::POST, path: path.into(), authorization, body, ..HttpRequest::default() };
@@ -281,11 +281,11 @@ impl Api {
 
 impl Client {
     /// The `Authorization` header and the form of a request, in which the client authenticates as its profile says.
-    pub fn present<'a>(&'a self, mut form: Vec<(&'a str, &'a str)>) -> (Option<String>, String) {
+    pub fn authenticated_form<'a>(&'a self, mut form: Vec<(&'a str, &'a str)>) -> (Option<String>, String) {
         let secret = self.secret.as_deref().unwrap_or_default();
         let mut authorization = None;
         match self.auth {
-            Auth::ClientSecretBasic => authorization = Some(basic(&self.id, secret)),
+            Auth::ClientSecretBasic => authorization = Some(basic_auth_header(&self.id, secret)),
             Auth::ClientSecretPost => form.extend([("client_id", self.id.as_str()), ("client_secret", secret)]),
             Auth::None => form.push(("client_id", &self.id)),
         }
@@ -297,17 +297,17 @@ impl Client {
 impl Reply {
     /// The JSON body of a successful response, or null if there is no body.
     pub fn json(&self) -> Result<Value> {
-        self.succeeded()?;
+        self.ensure_success()?;
         let text = if self.body.is_empty() { b"null" } else { &self.body[..] };
         serde_json::from_slice(text).context("the response is not valid JSON")
     }
 
-    pub fn succeeded(&self) -> Result<()> {
-        if self.status.is_success() { Ok(()) } else { Err(self.refused()) }
+    pub fn ensure_success(&self) -> Result<()> {
+        if self.status.is_success() { Ok(()) } else { Err(self.to_error()) }
     }
 
     /// Turns this unexpected response into an error.
-    pub fn refused(&self) -> anyhow::Error {
+    pub fn to_error(&self) -> anyhow::Error {
         StatusError { status: self.status, text: self.excerpt() }.into()
     }
 
@@ -322,13 +322,13 @@ impl Reply {
 }
 
 /// Percent-encodes an id, so that it is one segment of a URL path.
-pub fn segment(id: &str) -> String {
+pub fn path_segment(id: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     id.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
 /// The `Authorization` header of `client_secret_basic`. Ids and secrets of a node need no form encoding.
-pub fn basic(id: &str, secret: &str) -> String {
+pub fn basic_auth_header(id: &str, secret: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")))
 }
 
@@ -356,7 +356,7 @@ pub struct GossipStats {
 
 impl GossipStats {
     /// Reads the counters. Those that are missing in the answer are 0.
-    pub fn of(stats: &Value) -> GossipStats {
+    pub fn from_json(stats: &Value) -> GossipStats {
         let gossip = &stats["gossip"];
         let count = |name: &str| gossip[name].as_u64().unwrap_or_default();
         let field = |name: &str| stats[name].as_str().map(str::to_owned);
@@ -381,4 +381,4 @@ impl GossipStats {
 
 // Released names.
 #[doc(hidden)]
-pub use self::StatusError as Refused;
+pub use self::{StatusError as Refused, basic_auth_header as basic, path_segment as segment};

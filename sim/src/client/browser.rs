@@ -8,7 +8,7 @@ use hyper::header::{LOCATION, SET_COOKIE};
 use symbolon_core::login::session;
 
 use super::api::{Api, Client, FORM, Session};
-use super::calls::{authorization_query, code_in};
+use super::calls::{authorization_query, extract_code};
 use super::http::{HttpRequest, Reply};
 use crate::plan::action::Authorize;
 
@@ -28,7 +28,7 @@ impl Browser<'_> {
     }
 
     /// Creates a browser that has only this session's cookie.
-    pub fn of<'a>(api: &'a Api, session: &Session) -> Browser<'a> {
+    pub fn with_session<'a>(api: &'a Api, session: &Session) -> Browser<'a> {
         let cookie = session.cookie.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
         Browser { api, cookies: cookie.into_iter().collect() }
     }
@@ -67,23 +67,26 @@ impl Api {
     /// allows it.
     pub async fn authorize(&self, client: &Client, session: &Session, step: &Authorize) -> Result<String> {
         let query = authorization_query(client, step.offline);
-        let mut address = location(&Browser::of(self, session).get(&format!("{AUTHORIZE}{query}")).await?)?;
+        let mut address =
+            redirect_location(&Browser::with_session(self, session).get(&format!("{AUTHORIZE}{query}")).await?)?;
         if let Some((_, request)) = address.split_once(CONSENT) {
             ensure!(step.allows, "the app requires the user's consent");
             let form = [("request", request), ("answer", "allow")];
-            let page = Browser::of(self, session).send("/ui/consent", &form).await?.text();
+            let page = Browser::with_session(self, session).send("/ui/consent", &form).await?.text();
             let page = page.replace("&#38;", "&").replace("&amp;", "&");
-            let next = between(&page, AUTHORIZE, "\"")
+            let next = text_between(&page, AUTHORIZE, "\"")
                 .context("the page after consent does not link to the authorization endpoint")?;
-            address = location(&Browser::of(self, session).get(&format!("{AUTHORIZE}{next}")).await?)?;
+            address =
+                redirect_location(&Browser::with_session(self, session).get(&format!("{AUTHORIZE}{next}")).await?)?;
         }
-        code_in(&address)
+        extract_code(&address)
     }
 
     /// Withdraws the consent for an app, on the account page.
     pub async fn revoke_consent(&self, session: &Session, client: &str) -> Result<()> {
-        let reply = Browser::of(self, session).send("/ui/account/apps/remove", &[("remove", client)]).await?;
-        let address = location(&reply)?;
+        let reply =
+            Browser::with_session(self, session).send("/ui/account/apps/remove", &[("remove", client)]).await?;
+        let address = redirect_location(&reply)?;
         ensure!(address.ends_with("done=app-removed"), "unexpected redirect to {address}");
         Ok(())
     }
@@ -92,33 +95,33 @@ impl Api {
     pub async fn answer_device(&self, session: &Session, client: &str, user_code: &str, allows: bool) -> Result<()> {
         let answer = if allows { "allow" } else { "deny" };
         let form = [("user_code", user_code), ("client", client), ("answer", answer)];
-        Browser::of(self, session).send("/ui/device/confirm", &form).await?.succeeded()
+        Browser::with_session(self, session).send("/ui/device/confirm", &form).await?.ensure_success()
     }
 }
 
 /// The URL to which a response redirects the browser.
-fn location(reply: &Reply) -> Result<String> {
+fn redirect_location(reply: &Reply) -> Result<String> {
     let address = reply.headers.get(LOCATION).and_then(|value| value.to_str().ok());
-    address.map(str::to_owned).ok_or_else(|| reply.refused())
+    address.map(str::to_owned).ok_or_else(|| reply.to_error())
 }
 
 /// Whether a response redirects the browser to this page.
 pub fn redirects_to(reply: &Reply, page: &str) -> bool {
-    location(reply).is_ok_and(|address| address.contains(page))
+    redirect_location(reply).is_ok_and(|address| address.contains(page))
 }
 
 /// The part of `text` between the first `before` and the next `after`.
-pub fn between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
+pub fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     text.split_once(before)?.1.split_once(after).map(|(found, _)| found)
 }
 
 /// The value of a parameter in a URL's query, or in a form.
-pub(crate) fn parameter(url: &str, name: &str) -> Option<String> {
-    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query_of(url)).ok()?;
+pub(crate) fn query_param(url: &str, name: &str) -> Option<String> {
+    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query_string(url)).ok()?;
     pairs.into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
 }
 
-pub(crate) fn query_of(url: &str) -> &str {
+pub(crate) fn query_string(url: &str) -> &str {
     url.split_once('?').map_or(url, |(_, query)| query)
 }
 
@@ -128,4 +131,4 @@ pub(crate) fn last_segment(url: &str) -> &str {
 
 // Released names.
 #[doc(hidden)]
-pub use self::redirects_to as goes_to;
+pub use self::{redirects_to as goes_to, text_between as between};

@@ -128,7 +128,7 @@ impl Call {
     }
 
     /// The user who signs in by this call.
-    pub fn signs_in(&self) -> Option<&str> {
+    pub fn signed_in_user(&self) -> Option<&str> {
         match self {
             Call::Login { user } => Some(user),
             Call::PasswordLink(PasswordLinkCall::Use { link, .. }) => Some(&link.user),
@@ -139,7 +139,7 @@ impl Call {
 
 /// The query of an authorization request. With `offline`, the app also asks for `offline_access`.
 pub fn authorization_query(client: &Client, offline: bool) -> String {
-    let challenge = symbolon_core::oauth::challenge(VERIFIER);
+    let challenge = symbolon_core::oauth::pkce_challenge(VERIFIER);
     let query = [
         ("client_id", client.id.as_str()),
         ("redirect_uri", CALLBACK),
@@ -155,7 +155,7 @@ pub fn authorization_query(client: &Client, offline: bool) -> String {
 
 /// Builds a form request with the client's authentication, as an endpoint would parse it from HTTP.
 pub fn client_request(client: &Client, form: Vec<(&str, &str)>) -> ClientRequest {
-    let (authorization, form) = client.present(form);
+    let (authorization, form) = client.authenticated_form(form);
     let form = Form::parse(form.as_bytes()).expect("what a client of the plan sends is a form");
     ClientRequest::new(authorization.as_deref(), form)
 }
@@ -176,7 +176,7 @@ pub fn refresh_form(token: &str) -> Vec<(&'static str, &str)> {
 }
 
 /// The authorization code in a redirect URL. If the URL has no code, its error is returned.
-pub fn code_in(address: &str) -> Result<String> {
+pub fn extract_code(address: &str) -> Result<String> {
     let query = address.split_once('?').map_or("", |(_, query)| query);
     let mut pairs: BTreeMap<String, String> = serde_urlencoded::from_str(query).unwrap_or_default();
     let error = pairs.remove("error").unwrap_or_else(|| "no code".into());

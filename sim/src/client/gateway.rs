@@ -62,7 +62,7 @@ pub(crate) struct GatewayState {
 }
 
 impl Gateway {
-    pub fn nodes(&self) -> usize {
+    pub fn node_count(&self) -> usize {
         self.0.hosts.len()
     }
 
@@ -77,7 +77,7 @@ impl Gateway {
     }
 
     /// The mail and the logout tokens that the node has sent.
-    pub fn outside(&self, node: usize) -> &ExternalServices {
+    pub fn external_services(&self, node: usize) -> &ExternalServices {
         self.0.hosts[node].services()
     }
 
@@ -112,9 +112,9 @@ impl Gateway {
     }
 
     /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
-    pub async fn ask_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
+    pub async fn call_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
         let handle = self.0.hosts[node].handle().context("the node is down")?;
-        Ok(self.on_client_host(async move { handle.ask(Actor::Operator, question, None).await }).await??.0)
+        Ok(self.on_client_host(async move { handle.request(Actor::Operator, question, None).await }).await??.0)
     }
 
     /// The `Authorization` header of a request from a command on the node's machine.

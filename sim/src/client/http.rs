@@ -22,10 +22,10 @@ const MAX_REPLY_BYTES: usize = 8 << 20;
 const MAX_IDLE: usize = 64;
 
 /// An open connection, on which requests go one after another.
-pub type Sender = SendRequest<Full<Bytes>>;
+pub type RequestSender = SendRequest<Full<Bytes>>;
 
 /// A connection that is being opened.
-pub type ConnectFuture = Pin<Box<dyn Future<Output = Result<Sender>> + Send>>;
+pub type ConnectFuture = Pin<Box<dyn Future<Output = Result<RequestSender>> + Send>>;
 
 /// Opens connections to one origin.
 pub trait HttpConnector: Send + Sync {
@@ -34,15 +34,15 @@ pub trait HttpConnector: Send + Sync {
 }
 
 /// A function that is called with each request, its outcome, and the time that it took.
-pub type Observer = Arc<dyn Fn(&HttpRequest, &Result<Reply>, Duration) + Send + Sync>;
+pub type RequestObserver = Arc<dyn Fn(&HttpRequest, &Result<Reply>, Duration) + Send + Sync>;
 
 /// A client of one origin.
 #[derive(Clone)]
-pub struct Http {
+pub struct HttpClient {
     authority: Arc<str>,
     connector: Arc<dyn HttpConnector>,
-    idle: Arc<Mutex<Vec<Sender>>>,
-    observer: Option<Observer>,
+    idle: Arc<Mutex<Vec<RequestSender>>>,
+    observer: Option<RequestObserver>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -72,15 +72,15 @@ pub struct TimeoutError {
     pub from: Arc<str>,
 }
 
-impl Http {
+impl HttpClient {
     /// Creates a client for the server at `authority` (host and port), which connects through `open`.
-    pub fn new(authority: &str, open: Arc<dyn HttpConnector>) -> Http {
-        Http { authority: authority.into(), connector: open, idle: Arc::default(), observer: None }
+    pub fn new(authority: &str, open: Arc<dyn HttpConnector>) -> HttpClient {
+        HttpClient { authority: authority.into(), connector: open, idle: Arc::default(), observer: None }
     }
 
-    /// Reports every request that [`Http::send`] makes to `observer`.
-    pub fn with_observer(self, observer: Observer) -> Http {
-        Http { observer: Some(observer), ..self }
+    /// Reports every request that [`HttpClient::send`] makes to `observer`.
+    pub fn with_observer(self, observer: RequestObserver) -> HttpClient {
+        HttpClient { observer: Some(observer), ..self }
     }
 
     /// Sends one request, and reads the whole answer.
@@ -95,7 +95,7 @@ impl Http {
 
     pub(crate) async fn send_within(&self, call: &HttpRequest, timeout: Duration) -> Result<Reply> {
         let began = tokio::time::Instant::now();
-        let outcome = match tokio::time::timeout(timeout, self.exchange(call)).await {
+        let outcome = match tokio::time::timeout(timeout, self.round_trip(call)).await {
             Ok(outcome) => outcome.with_context(|| format!("{} {} on {}", call.method, call.path, self.authority)),
             Err(_) => Err(TimeoutError { from: self.authority.clone() }.into()),
         };
@@ -110,7 +110,7 @@ impl Http {
     /// # Errors
     /// The connection fails, or the response has an unsuccessful status.
     pub async fn stream(&self, call: &HttpRequest) -> Result<hyper::body::Incoming> {
-        let head = async { anyhow::Ok(self.connector.open().await?.send_request(self.request(call)?).await?) };
+        let head = async { anyhow::Ok(self.connector.open().await?.send_request(self.build_request(call)?).await?) };
         let response = tokio::time::timeout(TIMEOUT, head)
             .await
             .map_err(|_| TimeoutError { from: self.authority.clone() })??;
@@ -119,16 +119,16 @@ impl Http {
     }
 
     /// Forgets the idle connections, as after a restart of the server.
-    pub fn forget(&self) {
+    pub fn drop_idle_connections(&self) {
         self.idle.lock().expect("nobody panics while holding it").clear();
     }
 
-    async fn exchange(&self, call: &HttpRequest) -> Result<Reply> {
-        while let Some(mut sender) = self.reuse() {
+    async fn round_trip(&self, call: &HttpRequest) -> Result<Reply> {
+        while let Some(mut sender) = self.take_idle_connection() {
             if sender.ready().await.is_err() {
                 continue;
             }
-            match sender.try_send_request(self.request(call)?).await {
+            match sender.try_send_request(self.build_request(call)?).await {
                 Ok(response) => return self.read(sender, response).await,
                 Err(mut error) => {
                     // A request that was never written can be sent again: the server had closed this connection.
@@ -139,15 +139,15 @@ impl Http {
             }
         }
         let mut sender = self.connector.open().await?;
-        let response = sender.send_request(self.request(call)?).await?;
+        let response = sender.send_request(self.build_request(call)?).await?;
         self.read(sender, response).await
     }
 
-    fn reuse(&self) -> Option<Sender> {
+    fn take_idle_connection(&self) -> Option<RequestSender> {
         self.idle.lock().expect("nobody panics while holding it").pop()
     }
 
-    fn request(&self, call: &HttpRequest) -> Result<hyper::Request<Full<Bytes>>> {
+    fn build_request(&self, call: &HttpRequest) -> Result<hyper::Request<Full<Bytes>>> {
         let mut request = hyper::Request::builder().method(&call.method).uri(&call.path);
         request = request.header(HOST, &*self.authority);
         if let Some(cookie) = &call.cookie {
@@ -167,7 +167,7 @@ impl Http {
         Ok(request.body(Full::new(body))?)
     }
 
-    async fn read(&self, sender: Sender, response: hyper::Response<hyper::body::Incoming>) -> Result<Reply> {
+    async fn read(&self, sender: RequestSender, response: hyper::Response<hyper::body::Incoming>) -> Result<Reply> {
         let (head, body) = response.into_parts();
         let Ok(body) = Limited::new(body, MAX_REPLY_BYTES).collect().await else {
             bail!("the response was truncated or exceeds {MAX_REPLY_BYTES} bytes");
@@ -184,7 +184,7 @@ impl Http {
 ///
 /// # Errors
 /// The handshake fails.
-pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S) -> Result<Sender> {
+pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(stream: S) -> Result<RequestSender> {
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
     Ok(sender)
@@ -192,4 +192,7 @@ pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(strea
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ConnectFuture as Opening, HttpConnector as Open, TimeoutError as Silence, handshake as speak};
+pub use self::{
+    ConnectFuture as Opening, HttpClient as Http, HttpConnector as Open, RequestObserver as Observer,
+    RequestSender as Sender, TimeoutError as Silence, handshake as speak,
+};

@@ -14,7 +14,7 @@ use symbolon_core::replica::{IdentityKeys, Table};
 use symbolon_core::state::{PinnedPeer, Statement};
 use symbolon_core::testkit::Disk;
 use symbolon_core::wire::row;
-use symbolon_server::cluster::join::{JoiningNode, Transport};
+use symbolon_server::cluster::join::{JoinTransport, JoiningNode};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 
 use super::api::Api;
@@ -22,18 +22,18 @@ use super::calls::CallResult;
 use super::http::HttpRequest;
 
 /// Presents the invitation to the node behind `api`, whichever member it names, as a load balancer might.
-pub async fn join(api: Api, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<CallResult> {
+pub async fn join_cluster(api: Api, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<CallResult> {
     let NodeInvitation::Text(invitation, _) = invitation else {
         bail!("the invitation was created in another simulation mode")
     };
     let Applicant { keys, config, crypto, link_secrets } = applicant;
-    let transport: Transport = Box::new(move |_, request| {
+    let transport: JoinTransport = Box::new(move |_, request| {
         let api = api.clone();
-        Box::pin(async move { exchange(&api, request).await.map_err(|error| format!("{error:#}")) })
+        Box::pin(async move { send_request(&api, request).await.map_err(|error| format!("{error:#}")) })
     });
     let cluster = (config.cluster.as_str(), config.issuer.as_str());
     let newcomer = JoiningNode::new(keys, &config.address, cluster, link_secrets, crypto, transport);
-    let welcome = newcomer.show_invitation(&invitation).await.map_err(|problem| anyhow!(problem))?;
+    let welcome = newcomer.present_invitation(&invitation).await.map_err(|problem| anyhow!(problem))?;
     Ok(CallResult::Admitted(Admission::new(
         welcome.file.key,
         welcome.file.statements.iter(),
@@ -41,7 +41,7 @@ pub async fn join(api: Api, (applicant, invitation): (Applicant, NodeInvitation)
     )))
 }
 
-async fn exchange(api: &Api, request: Request<Full<Bytes>>) -> Result<Response<Bytes>> {
+async fn send_request(api: &Api, request: Request<Full<Bytes>>) -> Result<Response<Bytes>> {
     let (head, body) = request.into_parts();
     let proof = head.headers.get(SECRET_HEADER).and_then(|value| value.to_str().ok());
     let request = HttpRequest {
@@ -87,7 +87,7 @@ impl Admission {
         statements: impl Iterator<Item = &'a Statement>,
         peers: impl Iterator<Item = PinnedPeer>,
     ) -> Admission {
-        let pins = peers.map(|peer| ((Table::Pinned, peer.node.0.to_vec()), row::pinned(&peer))).collect();
+        let pins = peers.map(|peer| ((Table::Pinned, peer.node.0.to_vec()), row::encode_pinned(&peer))).collect();
         Admission { cluster_file: (key, statements.map(Statement::to_bytes).collect()), pins }
     }
 }

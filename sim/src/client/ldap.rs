@@ -4,10 +4,10 @@ use anyhow::{Context, Result};
 use ldap3_proto::proto::LdapMsg;
 use tokio::sync::{mpsc, oneshot};
 
-pub(crate) type Exchange = (LdapMsg, oneshot::Sender<Result<Vec<LdapMsg>>>);
+pub(crate) type PendingRequest = (LdapMsg, oneshot::Sender<Result<Vec<LdapMsg>>>);
 
 /// A connection to a node's LDAP port. Dropping it closes the socket.
-pub struct LdapConnection(pub(crate) mpsc::UnboundedSender<Exchange>);
+pub struct LdapConnection(pub(crate) mpsc::UnboundedSender<PendingRequest>);
 
 impl LdapConnection {
     /// Sends a request, and returns its entries followed by its final response.

@@ -16,12 +16,12 @@ pub(crate) use symbolon_server::mail::message::Message;
 
 pub use self::calls::{
     ADMINS, AdminRequest, BACKCHANNEL_URI, CALLBACK, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink,
-    PasswordLinkCall, authorization_query, client_request, code_in, poll_form, redemption_form, refresh_form,
+    PasswordLinkCall, authorization_query, client_request, extract_code, poll_form, redemption_form, refresh_form,
 };
 pub(crate) use self::gateway::{ClientJob, GatewayHost, GatewayState};
 pub use self::gateway::{Gateway, PeerLinks};
-pub use self::join::{Admission, Applicant, NodeInvitation, join};
-pub(crate) use self::ldap::Exchange;
+pub use self::join::{Admission, Applicant, NodeInvitation, join_cluster};
 pub use self::ldap::LdapConnection;
+pub(crate) use self::ldap::PendingRequest;
 pub(crate) use self::replica::CallMailbox;
 pub use self::replica::ReplicaClient;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use anyhow::Result;
-use symbolon_core::request::{AnyAnswer, AnyQuestion, Question, Unavailable, downcast_answer};
+use symbolon_core::request::{AnyQuestion, AnyResponse, Question, Unavailable, downcast_answer};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
@@ -20,10 +20,10 @@ pub struct ReplicaClient(pub(crate) Rc<RefCell<CallMailbox>>);
 #[derive(Default)]
 pub(crate) struct CallMailbox {
     pub question: Option<Box<dyn AnyQuestion>>,
-    pub answer: Option<Result<AnyAnswer, Unavailable>>,
-    /// Questions for whose answers the call does not wait.
+    pub answer: Option<Result<AnyResponse, Unavailable>>,
+    /// Requests whose responses the call does not await.
     pub background: Vec<Box<dyn AnyQuestion>>,
-    /// Questions for the next node, for whose answers the call does not wait.
+    /// Requests for the next node, whose responses the call does not await.
     pub at_peer: Vec<Box<dyn AnyQuestion>>,
     pub awaits_agreement: bool,
     pub wants_isolation: bool,
@@ -35,20 +35,20 @@ pub(crate) struct CallMailbox {
 }
 
 impl ReplicaClient {
-    /// Asks a question that can be refused, and waits for the answer.
-    pub async fn ask<T, E>(&self, question: impl Question<Answer = Result<T, E>>) -> Result<T>
+    /// Sends a request that can be rejected, and waits for the response.
+    pub async fn try_request<T, E>(&self, question: impl Question<Answer = Result<T, E>>) -> Result<T>
     where
         E: Error + Send + Sync + 'static,
     {
         Ok(self.request(question).await??)
     }
 
-    /// Asks any question, and waits for the answer.
+    /// Sends any request, and waits for the response.
     pub async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
         Ok(downcast_answer::<Q>(self.request_any(Box::new(question)).await?))
     }
 
-    /// Asks a question, and does not wait.
+    /// Sends a request without waiting for the response.
     pub fn spawn_request(&self, question: impl Question) {
         self.0.borrow_mut().background.push(Box::new(question));
     }
@@ -61,7 +61,8 @@ impl ReplicaClient {
         self.0.borrow().has_peer
     }
 
-    /// Asks another node a question, in the same instant as the next question to this node, and does not wait.
+    /// Sends a request to another node, at the same instant as the next request to this node, without waiting for the
+    /// response.
     pub fn spawn_at_peer(&self, question: impl Question) {
         self.0.borrow_mut().at_peer.push(Box::new(question));
     }
@@ -83,7 +84,7 @@ impl ReplicaClient {
         poll_fn(|_| if self.0.borrow().awaits_agreement { Poll::Pending } else { Poll::Ready(()) }).await;
     }
 
-    pub(crate) async fn request_any(&self, question: Box<dyn AnyQuestion>) -> Result<AnyAnswer, Unavailable> {
+    pub(crate) async fn request_any(&self, question: Box<dyn AnyQuestion>) -> Result<AnyResponse, Unavailable> {
         self.0.borrow_mut().question = Some(question);
         poll_fn(|_| self.0.borrow_mut().answer.take().map_or(Poll::Pending, Poll::Ready)).await
     }

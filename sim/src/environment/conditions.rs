@@ -53,7 +53,7 @@ struct NodeConditions {
 
 /// The faults of a run so far. The record is current whenever a step or a scheduled callback runs.
 #[derive(Clone, Default)]
-pub struct Conditions {
+pub struct FaultConditions {
     nodes: Vec<NodeConditions>,
     pub hosts: Vec<HostFaults>,
     pub(crate) sampled_ms: u64,
@@ -67,12 +67,12 @@ pub struct Conditions {
     pub(crate) is_lossy: bool,
 }
 
-impl Conditions {
-    pub(crate) fn new(plan: &Plan) -> Conditions {
-        Conditions {
+impl FaultConditions {
+    pub(crate) fn new(plan: &Plan) -> FaultConditions {
+        FaultConditions {
             nodes: vec![NodeConditions::default(); plan.nodes.len()],
             hosts: vec![HostFaults::default(); plan.nodes.len()],
-            ..Conditions::default()
+            ..FaultConditions::default()
         }
     }
 
@@ -103,7 +103,7 @@ impl Conditions {
     }
 
     /// Whether both nodes run unpaused with working disks, and the links between them are open in both directions.
-    pub fn reaches(&self, a: usize, b: usize) -> bool {
+    pub fn can_communicate(&self, a: usize, b: usize) -> bool {
         [(a, b), (b, a)].into_iter().all(|(from, to)| {
             let faults = &self.nodes[from].faults;
             faults.process.is_some()

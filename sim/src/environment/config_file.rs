@@ -5,7 +5,7 @@ use std::path::Path;
 use symbolon_core::config::{Config, TokenConfig};
 use symbolon_server::config::{self, Settings};
 
-const TEXT: &str = r#"
+const CONFIG_TOML: &str = r#"
 cluster = { name = "whole", issuer = "https://issuer.example" }
 http = { plain = true }
 users = { helper_group = "helpers" }
@@ -24,14 +24,14 @@ groups = ["support = helpers", "operators = admins"]
 pub(crate) fn read(node: &str, more: &[(&str, &str)]) -> Settings {
     let own = [("SYMBOLON_NODE__NAME", node), ("SYMBOLON_UPSTREAM__SSO__CLIENT_SECRET", "a secret")];
     let environment = own.iter().chain(more).map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    config::parse(Path::new("symbolon.toml"), TEXT, environment).expect("the configuration is valid")
+    config::parse(Path::new("symbolon.toml"), CONFIG_TOML, environment).expect("the configuration is valid")
 }
 
 /// Takes what the file sets from `settings`, and what a plan varies or the simulator replaces from `planned`.
 pub(crate) fn apply(settings: &Settings, planned: Config) -> Config {
     let Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, without, .. } =
         planned;
-    let read = settings.replica(planned.users, None);
+    let read = settings.replica_config(planned.users, None);
     let tokens = TokenConfig { password_login: read.tokens.password_login.clone(), ..tokens };
     Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, without, ..read }
 }

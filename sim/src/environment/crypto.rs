@@ -12,13 +12,13 @@ use symbolon_core::crypto::{
 };
 use zeroize::Zeroizing;
 
-use super::bytes;
+use super::random_bytes;
 use crate::plan::KeyedRng;
 
 const TAG_BYTES: usize = 16;
 
 /// The fake cryptography of one node, with this source of random numbers.
-pub fn crypto(random: Arc<SeededRandom>) -> Crypto {
+pub fn fake_crypto(random: Arc<SeededRandom>) -> Crypto {
     let (ecdsa, kem, aead) = (Arc::new(FakeCrypto), Arc::new(FakeCrypto), Arc::new(FakeCrypto));
     Crypto { random, ecdsa, kem, aead, jws: Arc::new(super::rsa::FakeRsa) }
 }
@@ -54,7 +54,7 @@ impl Random for SeededRandom {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for chunk in out.chunks_mut(8) {
             state.counter += 1;
-            let word = KeyedRng::of(state.seed, state.counter).word();
+            let word = KeyedRng::new(state.seed, state.counter).to_u64();
             chunk.copy_from_slice(&word.to_le_bytes()[..chunk.len()]);
         }
         if let Ok(secret) = <[u8; 32]>::try_from(&*out) {
@@ -73,7 +73,7 @@ struct FakeKemKey {
     name: [u8; 32],
 }
 
-fn hash(tag: &[u8], parts: &[&[u8]]) -> blake3::Hasher {
+fn tagged_hasher(tag: &[u8], parts: &[&[u8]]) -> blake3::Hasher {
     let mut hasher = blake3::Hasher::new();
     hasher.update(tag);
     parts.iter().for_each(|part| {
@@ -83,7 +83,7 @@ fn hash(tag: &[u8], parts: &[&[u8]]) -> blake3::Hasher {
 }
 
 /// A fast, non-cryptographic hash. Collisions within one run are improbable.
-fn digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
+fn fast_digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = FixedState::default().build_hasher();
     hasher.write(tag);
     parts.iter().for_each(|part| hasher.write(part));
@@ -91,7 +91,7 @@ fn digest(tag: &[u8], parts: &[&[u8]]) -> [u8; 32] {
 }
 
 fn expand_hash<const N: usize>(hash: u64) -> [u8; N] {
-    bytes(KeyedRng::of(hash, N as u64))
+    random_bytes(KeyedRng::new(hash, N as u64))
 }
 
 /// Makes a fake signature that is well-formed ECDSA: `r` and `s` are below the group order, and `s` is low.
@@ -106,28 +106,29 @@ fn sign(key: &[u8; 32], message: &[u8]) -> Signature {
 
 /// Signs as the holder of this public key would.
 pub fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
-    sign(&digest(b"sign", &[public]), message)
+    sign(&fast_digest(b"sign", &[public]), message)
 }
 
 /// Derives the fake public key from a private scalar.
-pub fn point(scalar: &[u8]) -> PublicPoint {
-    let x = digest(b"point", &[scalar]);
+pub fn fake_public_key(scalar: &[u8]) -> PublicPoint {
+    let x = fast_digest(b"point", &[scalar]);
     let mut public = [4; 65];
     public[1..33].copy_from_slice(&x);
-    public[33..].copy_from_slice(&digest(b"curve", &[&x]));
+    public[33..].copy_from_slice(&fast_digest(b"curve", &[&x]));
     public
 }
 
 impl Ecdsa for FakeCrypto {
     fn signing_key(&self, scalar: &[u8; 32]) -> Option<Arc<dyn SigningKey>> {
-        let public = point(scalar);
-        Some(Arc::new(FakeSigner { key: digest(b"sign", &[&public]), public }))
+        let public = fake_public_key(scalar);
+        Some(Arc::new(FakeSigner { key: fast_digest(b"sign", &[&public]), public }))
     }
 
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        let on_curve = point[0] == 4 && point[33..] == digest(b"curve", &[&point[1..33]]);
-        on_curve
-            .then(|| Arc::new(FakeSigner { key: digest(b"sign", &[point]), public: *point }) as Arc<dyn VerifyingKey>)
+        let on_curve = point[0] == 4 && point[33..] == fast_digest(b"curve", &[&point[1..33]]);
+        on_curve.then(|| {
+            Arc::new(FakeSigner { key: fast_digest(b"sign", &[point]), public: *point }) as Arc<dyn VerifyingKey>
+        })
     }
 }
 
@@ -153,28 +154,28 @@ impl VerifyingKey for FakeSigner {
 
 impl Kem for FakeCrypto {
     fn decapsulation_key(&self, seed: &[u8; 64]) -> Arc<dyn DecapsulationKey> {
-        let name = digest(b"kem", &[seed]);
+        let name = fast_digest(b"kem", &[seed]);
         let mut public = Box::new([0x5a; KEM_PUBLIC_KEY_BYTES]);
         public[..32].copy_from_slice(&name);
-        public[32..64].copy_from_slice(&digest(b"lattice", &[&name]));
+        public[32..64].copy_from_slice(&fast_digest(b"lattice", &[&name]));
         Arc::new(FakeKemKey { public, name })
     }
 
     fn encapsulate(&self, key: &KemPublicKey, random: &dyn Random) -> Option<([u8; KEM_CIPHERTEXT_BYTES], Secret32)> {
-        if key[32..64] != digest(b"lattice", &[&key[..32]]) {
+        if key[32..64] != fast_digest(b"lattice", &[&key[..32]]) {
             return None;
         }
         let mut nonce = [0; 24];
         random.fill(&mut nonce);
         let mut ciphertext = [0xa5; KEM_CIPHERTEXT_BYTES];
         ciphertext[..24].copy_from_slice(&nonce);
-        Some((ciphertext, Zeroizing::new(digest(b"shared", &[&key[..32], &ciphertext]))))
+        Some((ciphertext, Zeroizing::new(fast_digest(b"shared", &[&key[..32], &ciphertext]))))
     }
 }
 
 impl DecapsulationKey for FakeKemKey {
     fn decapsulate(&self, ciphertext: &[u8; KEM_CIPHERTEXT_BYTES]) -> Secret32 {
-        Zeroizing::new(digest(b"shared", &[&self.name, ciphertext]))
+        Zeroizing::new(fast_digest(b"shared", &[&self.name, ciphertext]))
     }
 
     fn public(&self) -> &KemPublicKey {
@@ -182,8 +183,8 @@ impl DecapsulationKey for FakeKemKey {
     }
 }
 
-fn mask(key: &[u8; 32], nonce: &[u8; 12], text: &mut [u8]) {
-    let mut stream = hash(b"stream", &[key, nonce]).finalize_xof();
+fn apply_keystream(key: &[u8; 32], nonce: &[u8; 12], text: &mut [u8]) {
+    let mut stream = tagged_hasher(b"stream", &[key, nonce]).finalize_xof();
     let mut block = [0; 256];
     for chunk in text.chunks_mut(block.len()) {
         stream.fill(&mut block);
@@ -191,31 +192,31 @@ fn mask(key: &[u8; 32], nonce: &[u8; 12], text: &mut [u8]) {
     }
 }
 
-fn tag(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> [u8; TAG_BYTES] {
-    let whole = digest(b"tag", &[key, nonce, &(aad.len() as u64).to_le_bytes(), aad, sealed]);
+fn authentication_tag(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> [u8; TAG_BYTES] {
+    let whole = fast_digest(b"tag", &[key, nonce, &(aad.len() as u64).to_le_bytes(), aad, sealed]);
     std::array::from_fn(|at| whole[at])
 }
 
 impl Aead for FakeCrypto {
     fn seal(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
         let mut sealed = plaintext.to_vec();
-        mask(key, nonce, &mut sealed);
-        let tag = tag(key, nonce, aad, &sealed);
+        apply_keystream(key, nonce, &mut sealed);
+        let tag = authentication_tag(key, nonce, aad, &sealed);
         sealed.extend_from_slice(&tag);
         sealed
     }
 
     fn open(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (text, found) = sealed.split_last_chunk::<TAG_BYTES>()?;
-        if tag(key, nonce, aad, text) != *found {
+        if authentication_tag(key, nonce, aad, text) != *found {
             return None;
         }
         let mut plaintext = Zeroizing::new(text.to_vec());
-        mask(key, nonce, &mut plaintext);
+        apply_keystream(key, nonce, &mut plaintext);
         Some(plaintext)
     }
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::SeededRandom as Source;
+pub use self::{SeededRandom as Source, fake_crypto as crypto, fake_public_key as point};

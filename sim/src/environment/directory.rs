@@ -16,19 +16,19 @@ pub(crate) const COLLEAGUE: &str = "colleague";
 
 /// The directory of simulated nodes. It knows `clerk`, and `retired`, whose account has ended. Like many real ones, it
 /// reports success for an empty password (RFC 4513, section 5.1.2).
-pub fn directory(query: &DirectoryQuery) -> DirectoryResponse {
+pub fn directory_response(query: &DirectoryQuery) -> DirectoryResponse {
     let name = match query {
         DirectoryQuery::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => {
             username
         }
         DirectoryQuery::Password { .. } => return DirectoryResponse::Nobody,
         DirectoryQuery::Named { username: name } | DirectoryQuery::Person { subject: name } => name,
-        DirectoryQuery::Principal { principal } => return kerberos::by_principal(principal),
+        DirectoryQuery::Principal { principal } => return kerberos::find_by_principal(principal),
     };
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
         "retired" => (ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED)),
-        name if kerberos::USERS.contains(&name) => return kerberos::entry(name, DirectoryState::Normal),
+        name if kerberos::USERS.contains(&name) => return kerberos::directory_entry(name, DirectoryState::Normal),
         _ => return employee_entry(name),
     };
     DirectoryResponse::Person { subject: name.clone(), claims: [claim].into_iter().collect() }
@@ -52,9 +52,9 @@ pub enum DirectoryState {
 }
 
 impl DirectoryState {
-    pub fn attest(self, inquiry: &DirectoryQuery) -> DirectoryResponse {
+    pub fn respond_to_query(self, inquiry: &DirectoryQuery) -> DirectoryResponse {
         use DirectoryState::*;
-        let DirectoryResponse::Person { subject, mut claims } = directory(inquiry) else {
+        let DirectoryResponse::Person { subject, mut claims } = directory_response(inquiry) else {
             return DirectoryResponse::Nobody;
         };
         match (self, subject.as_str()) {
@@ -63,21 +63,22 @@ impl DirectoryState {
                 return DirectoryResponse::Nobody;
             }
             (EmployeeLeftGroup, EMPLOYEE) => claims["groups"] = json!([]),
-            (_, name) if kerberos::USERS.contains(&name) => return kerberos::entry(name, self),
+            (_, name) if kerberos::USERS.contains(&name) => return kerberos::directory_entry(name, self),
             _ => {}
         }
         DirectoryResponse::Person { subject, claims }
     }
 
-    /// The answer to a survey; `None` during an outage.
-    pub fn answer_survey(self, subjects: &[String]) -> Option<DirectoryBatch> {
-        let account = |subject: &String| match self.attest(&DirectoryQuery::Person { subject: subject.clone() }) {
-            DirectoryResponse::Person { claims, .. } => {
-                Some((subject.clone(), DirectoryAccount::Active(Some(claims))))
-            }
-            _ if self == DirectoryState::EmployeeLocked => Some((subject.clone(), DirectoryAccount::Locked)),
-            _ => None,
-        };
+    /// The response to an account scan; `None` during an outage.
+    pub fn respond_to_scan(self, subjects: &[String]) -> Option<DirectoryBatch> {
+        let account =
+            |subject: &String| match self.respond_to_query(&DirectoryQuery::Person { subject: subject.clone() }) {
+                DirectoryResponse::Person { claims, .. } => {
+                    Some((subject.clone(), DirectoryAccount::Active(Some(claims))))
+                }
+                _ if self == DirectoryState::EmployeeLocked => Some((subject.clone(), DirectoryAccount::Locked)),
+                _ => None,
+            };
         let accounts = subjects.iter().filter_map(account).collect();
         let batch = DirectoryBatch { accounts, is_directory_empty: self == DirectoryState::Empty };
         (self != DirectoryState::Unreachable).then_some(batch)

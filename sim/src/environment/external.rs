@@ -1,4 +1,5 @@
-//! The servers that a node contacts during scripts: the mail server, the directory and the apps' logout endpoints.
+//! Simulates the external servers that a node contacts during scripts: the mail server, the directory and the apps'
+//! logout endpoints.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -51,7 +52,7 @@ impl Drop for DirectoryFault<'_> {
 
 impl ExternalServices {
     pub(crate) fn new(plan: &Plan) -> ExternalServices {
-        let smtp = plan.has_workload().then(|| Arc::new(config_file::read("node", &smtp::ACCOUNT)));
+        let smtp = plan.has_workload().then(|| Arc::new(config_file::read("node", &smtp::SMTP_ENV)));
         ExternalServices { smtp, has_manual_rechecks: plan.has_workload(), ..ExternalServices::default() }
     }
 
@@ -107,8 +108,8 @@ impl ExternalServices {
         self.has_keytab.store(is_installed, Ordering::Relaxed);
     }
 
-    /// The number of directory surveys that the node has begun.
-    pub fn surveys(&self) -> u64 {
+    /// The number of directory account scans that the node has started.
+    pub fn account_scan_count(&self) -> u64 {
         self.surveys.load(Ordering::Relaxed)
     }
 
@@ -165,7 +166,7 @@ impl Directory for ExternalServices {
     fn attest(&self, inquiry: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
         let is_unaffected = self.has_manual_rechecks && !matches!(inquiry, DirectoryQuery::Person { .. });
         let state = if is_unaffected { DirectoryState::Normal } else { self.directory() };
-        Box::pin(ready(Some(state.attest(&inquiry))))
+        Box::pin(ready(Some(state.respond_to_query(&inquiry))))
     }
 
     fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {
@@ -184,7 +185,7 @@ impl Directory for ExternalServices {
 
 impl DirectoryScan for DirectoryState {
     fn look_up<'a>(&'a mut self, subjects: &'a [String]) -> PendingBatch<'a> {
-        Box::pin(ready(self.answer_survey(subjects).ok_or_else(|| "the directory is unreachable".to_owned())))
+        Box::pin(ready(self.respond_to_scan(subjects).ok_or_else(|| "the directory is unreachable".to_owned())))
     }
 
     fn finish(self: Box<Self>) -> BoxFuture<Result<Vec<String>, String>> {

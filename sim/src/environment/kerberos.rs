@@ -23,13 +23,13 @@ pub fn ticket_owner(token: &[u8]) -> Option<String> {
 }
 
 /// Finds a user by the name in a principal. Like `sAMAccountName`, the directory's attribute has no realm.
-pub(super) fn by_principal(principal: &str) -> DirectoryResponse {
+pub(super) fn find_by_principal(principal: &str) -> DirectoryResponse {
     let name = principal.split('@').next().filter(|name| USERS.contains(name));
-    name.map_or(DirectoryResponse::Nobody, |name| entry(name, DirectoryState::Normal))
+    name.map_or(DirectoryResponse::Nobody, |name| directory_entry(name, DirectoryState::Normal))
 }
 
 /// The directory's entry for one of [`USERS`].
-pub(super) fn entry(name: &str, state: DirectoryState) -> DirectoryResponse {
+pub(super) fn directory_entry(name: &str, state: DirectoryState) -> DirectoryResponse {
     let rule = HbacRule {
         is_enabled: state != DirectoryState::HbacRuleDisabled,
         users: HbacSelector::Listed(["guards"].into()),

@@ -23,10 +23,10 @@ pub const FILE_USER: &str = "file-user";
 pub const FILE_PASSWORD: &str = "first password";
 
 /// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
-pub fn bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
+pub fn random_bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
     let mut bytes = [0; N];
     for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
-        piece.copy_from_slice(&rng.at(at as u64).word().to_le_bytes());
+        piece.copy_from_slice(&rng.at(at as u64).to_u64().to_le_bytes());
     }
     bytes
 }

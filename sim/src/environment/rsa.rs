@@ -12,7 +12,7 @@ pub struct FakeRsa;
 
 struct FakeKey([u8; MODULUS_BYTES]);
 
-fn expand(parts: &[&[u8]]) -> [u8; MODULUS_BYTES] {
+fn expand_hash(parts: &[&[u8]]) -> [u8; MODULUS_BYTES] {
     let mut bytes = [0; MODULUS_BYTES];
     blake3::Hasher::new().update(&parts.concat()).finalize_xof().fill(&mut bytes);
     bytes[0] |= 0x80;
@@ -27,7 +27,7 @@ impl JwsKeys for FakeRsa {
     }
 
     fn signing_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<Arc<dyn JwsSigning>> {
-        (algorithm == JwsAlgorithm::Rs256).then(|| Arc::new(FakeKey(expand(&[private]))) as _)
+        (algorithm == JwsAlgorithm::Rs256).then(|| Arc::new(FakeKey(expand_hash(&[private]))) as _)
     }
 
     fn verifying_key(&self, _: &JwsPublicKey) -> Option<Arc<dyn JwsVerifying>> {
@@ -41,7 +41,7 @@ impl JwsKeys for FakeRsa {
 
 impl JwsSigning for FakeKey {
     fn sign(&self, message: &[u8]) -> Vec<u8> {
-        expand(&[&self.0, message]).to_vec()
+        expand_hash(&[&self.0, message]).to_vec()
     }
 
     fn public(&self) -> JwsPublicKey {

@@ -11,7 +11,7 @@ use symbolon_server::runtime::ports::DeliveryError;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, DuplexStream};
 
 /// The node's environment variables for this server.
-pub(super) const ACCOUNT: [(&str, &str); 4] = [
+pub(super) const SMTP_ENV: [(&str, &str); 4] = [
     ("SYMBOLON_MAIL__SERVER", "smtp://localhost"),
     ("SYMBOLON_MAIL__FROM", "Login <login@example.org>"),
     ("SYMBOLON_MAIL__USER", "login"),
@@ -35,7 +35,8 @@ pub(super) async fn send(
     fault: Option<MailFault>,
 ) -> (Result<String, DeliveryError>, bool) {
     let (client, server) = tokio::io::duplex(BUFFER_BYTES);
-    let relay = SmtpRelay::over(settings, Some(Box::new(client))).ok().flatten().expect("the settings are valid");
+    let relay =
+        SmtpRelay::with_stream(settings, Some(Box::new(client))).ok().flatten().expect("the settings are valid");
     let (result, is_delivered) = tokio::join!(relay.send(message.clone()), serve(server, &message.to, fault));
     assert!(
         result.is_ok() || fault.is_some() || !message.to.is_ascii(),

@@ -7,16 +7,16 @@
 use symbolon_engine::search::Branch;
 
 use super::candidates::{after_operations, scripted_operations};
-use super::generate::{fault, one_of};
+use super::generate::{one_of, random_fault};
 use super::scripted::{generate_scripted, pick};
 use super::scripted_http::generate_scripted_http;
 use crate::plan::action::*;
 use crate::plan::action::{App, Task};
-use crate::plan::{Act, KeyedRng, MAX_ACTS, NodeSelector, Plan, PlanItem, Span, Step};
+use crate::plan::{KeyedRng, MAX_ACTS, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
 
 /// A branch adds no step to a plan that has this many faults.
 const MAX_FAULTS: usize = 24;
-/// The families of [`fault`] that name no other node and leave clocks and backups alone.
+/// The families of [`random_fault`] that name no other node and leave clocks and backups alone.
 const FAULT_FAMILIES: &[u64] = &[0, 1, 3, 4, 5, 12];
 /// Those of these families that lose no data.
 const BENIGN_FAMILIES: &[u64] = &[0, 3, 4, 5];
@@ -29,7 +29,7 @@ const REPEAT_PERMILLE: u64 = 300;
 pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
     let mut plan = from.plan.clone();
     let is_written = plan.acts.is_empty() || plan.acts.iter().any(|act| act.line > 0);
-    if plan.has_errands() {
+    if plan.has_scripts() {
         let done = from.moments.iter().filter(|moment| moment.at_ms < from.at_ms).count() + 1;
         match is_written {
             true => regenerate_variants(&mut plan, done, from.rng),
@@ -45,18 +45,18 @@ pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
         let has_room = plan.steps().filter(|step| step.verb.is_fault()).count() < MAX_FAULTS;
         match draw.below(10) {
             0..=4 if has_room && plan.acts.len() < MAX_ACTS => add_fault(&mut plan, from, draw, is_written),
-            5 | 6 => thin_out(&mut plan, from.at_ms, draw),
+            5 | 6 => drop_some_requests(&mut plan, from.at_ms, draw),
             _ => move_request(&mut plan, from.at_ms, draw),
         }
     }
     plan
 }
 
-fn act(step: Step) -> Act {
-    Act { line: 0, scene: None, what: PlanItem::Step(step) }
+fn step_entry(step: Step) -> PlanEntry {
+    PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
 }
 
-fn time_ms(act: &Act) -> Option<u64> {
+fn time_ms(act: &PlanEntry) -> Option<u64> {
     match &act.what {
         PlanItem::Step(step) => step.at.map(Span::ms),
         PlanItem::Expect(_) => None,
@@ -73,7 +73,7 @@ fn drop_expectations(plan: &mut Plan) {
         }
         PlanItem::Expect(expect) => {
             let Some(within) = expect.within else { return false };
-            let wait = Wait { span: Span::of_ms(within.ms().min(2_000)) }.into();
+            let wait = Wait { span: Span::from_ms(within.ms().min(2_000)) }.into();
             act.what = PlanItem::Step(Step { at: None, on: NodeSelector::default(), refused: false, verb: wait });
             true
         }
@@ -89,15 +89,15 @@ fn insert(plan: &mut Plan, mut step: Step, rng: KeyedRng) {
             rng.between(0, plan.acts.len() as u64) as usize
         }
     };
-    plan.acts.insert(index, act(step));
+    plan.acts.insert(index, step_entry(step));
 }
 
 /// Adds a fault right after a write or a send, on the node that made it. Half of these faults are short crashes.
 fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, rng: KeyedRng, is_written: bool) {
-    let Some(moment) = from.moment(rng.at(0)) else { return };
+    let Some(moment) = from.pick_crash_point(rng.at(0)) else { return };
     let (node, at_ms) = (&plan.nodes[moment.node], moment.at_ms + one_of(rng.at(1), &[1, 1, 2, 10, 50]));
     let others: Vec<String> = plan.nodes.iter().filter(|other| *other != node).cloned().collect();
-    let lasts = |most_ms| Some(Span::of_ms(rng.at(2).between(1, most_ms)));
+    let lasts = |most_ms| Some(Span::from_ms(rng.at(2).between(1, most_ms)));
     let verb = match rng.at(3).below(8) {
         4 if !others.is_empty() => Partition { groups: vec![vec![node.clone()], others], lasts: lasts(4_000) }.into(),
         5 if !others.is_empty() => {
@@ -106,16 +106,16 @@ fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, rng: KeyedRng, is_written
         }
         6 | 7 => {
             let families = if is_written { BENIGN_FAMILIES } else { FAULT_FAMILIES };
-            fault(rng.at(4), 0, plan.nodes.len() as u64, families).swap_remove(0).verb
+            random_fault(rng.at(4), 0, plan.nodes.len() as u64, families).swap_remove(0).verb
         }
         _ => Kill { yes: TrueFlag, lasts: lasts(one_of(rng.at(4), &[20, 200, 2_000])) }.into(),
     };
-    let step = Step { at: Some(Span::of_ms(at_ms)), on: NodeSelector::One(node.clone()), refused: false, verb };
+    let step = Step { at: Some(Span::from_ms(at_ms)), on: NodeSelector::One(node.clone()), refused: false, verb };
     insert(plan, step, rng.at(5));
 }
 
 /// Whether a step is a generated request after this time that changes no membership.
-fn is_free_request(act: &Act, after_ms: u64) -> bool {
+fn is_free_request(act: &PlanEntry, after_ms: u64) -> bool {
     let PlanItem::Step(step) = &act.what else { return false };
     let changes_members = matches!(
         step.verb,
@@ -125,7 +125,7 @@ fn is_free_request(act: &Act, after_ms: u64) -> bool {
 }
 
 /// Removes some of the later requests. Many invariants apply only if no other step explains what they observe.
-fn thin_out(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
+fn drop_some_requests(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
     let (rate, mut number) = (one_of(rng.at(0), &[200, 500]), 0);
     plan.acts.retain(|act| {
         number += 1;
@@ -136,7 +136,7 @@ fn thin_out(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
 /// Sends a later request to another node.
 fn move_request(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
     let node = plan.nodes[rng.at(0).below(plan.nodes.len() as u64) as usize].clone();
-    let mut free: Vec<&mut Act> = plan.acts.iter_mut().filter(|act| is_free_request(act, after_ms)).collect();
+    let mut free: Vec<&mut PlanEntry> = plan.acts.iter_mut().filter(|act| is_free_request(act, after_ms)).collect();
     let index = rng.at(1).below(free.len().min(8) as u64) as usize;
     if let Some(PlanItem::Step(step)) = free.get_mut(index).map(|act| &mut act.what) {
         step.on = NodeSelector::One(node);
@@ -145,8 +145,8 @@ fn move_request(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
 
 /// Draws the choices within the later operations of a scenario again.
 fn regenerate_variants(plan: &mut Plan, done: usize, rng: KeyedRng) {
-    for (number, errand) in scripted_operations(plan).enumerate().skip(done - 1) {
-        errand.variant = rng.at(number as u64).below(100_000);
+    for (number, script) in scripted_operations(plan).enumerate().skip(done - 1) {
+        script.variant = rng.at(number as u64).below(100_000);
     }
 }
 
@@ -158,16 +158,16 @@ fn continue_operations(plan: &mut Plan, done: usize, rng: KeyedRng, is_turmoil: 
     else {
         return;
     };
-    let seed = rng.at(0).word() >> 32;
+    let seed = rng.at(0).to_u64() >> 32;
     let mut donor = if is_turmoil { generate_scripted_http(seed) } else { generate_scripted(seed) };
     let total = scripted_operations(&mut donor).count();
     let Some(begin) = after_operations(&donor, total - pick(rng.at(1), &[4, 8, 12])) else { return };
     donor.acts.drain(..begin);
-    for (number, errand) in scripted_operations(&mut donor).filter(|errand| errand.task != Task::Look).enumerate() {
-        if [errand.app, last.app].iter().all(|app| App::FOR_PEOPLE.contains(app)) {
-            (errand.person, errand.app) = (last.person, last.app);
+    for (number, script) in scripted_operations(&mut donor).filter(|script| script.task != Task::Look).enumerate() {
+        if [script.app, last.app].iter().all(|app| App::USER_FACING.contains(app)) {
+            (script.person, script.app) = (last.person, last.app);
             if rng.at(200 + number as u64).permille(REPEAT_PERMILLE) {
-                errand.task = last.task;
+                script.task = last.task;
             }
         }
     }

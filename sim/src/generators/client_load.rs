@@ -4,13 +4,13 @@
 
 use super::full_disk::full_disk;
 use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, generate, generate_for, step};
-use super::replica_links::link;
+use super::replica_links::generate_link_steps;
 use crate::plan::action::*;
-use crate::plan::{Act, CallerSettings, KeyedRng, Plan, PlanItem, Span, Step};
+use crate::plan::{CallerSettings, KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 
 const LOAD_RNG_KEY: u64 = 10;
 /// Nodes are also polled whenever their readiness should have changed, so the interval can be long.
-const CALLERS: CallerSettings = CallerSettings { wait_permille: 400, poll_readiness: Some(Span::of_ms(5_000)) };
+const CALLERS: CallerSettings = CallerSettings { wait_permille: 400, poll_readiness: Some(Span::from_ms(5_000)) };
 
 /// The multiples of this seed use real cryptography, which doubles the cost of a run.
 const REAL_CRYPTOGRAPHY_EVERY: u64 = 10;
@@ -39,21 +39,21 @@ pub fn generate_busy_for(seed: u64, count: usize) -> Plan {
 }
 
 fn with_callers(plan: Plan) -> Plan {
-    let count = KeyedRng::of(plan.seed, LOAD_RNG_KEY).at(0).between(REQUESTS.0, REQUESTS.1);
+    let count = KeyedRng::new(plan.seed, LOAD_RNG_KEY).at(0).between(REQUESTS.0, REQUESTS.1);
     with_requests(plan, count)
 }
 
 /// Adds client load that consists of `count` requests.
 pub(super) fn with_requests(mut plan: Plan, count: u64) -> Plan {
-    let (rng, nodes) = (KeyedRng::of(plan.seed, LOAD_RNG_KEY), plan.nodes.len() as u64);
-    let steps = (0..APPS).flat_map(|app| register(rng.at(1).at(app), app, nodes));
-    let steps = steps.chain((0..count).map(|number| request(rng.at(2).at(number), number, nodes)));
-    let (link, link_steps) = link(&plan);
+    let (rng, nodes) = (KeyedRng::new(plan.seed, LOAD_RNG_KEY), plan.nodes.len() as u64);
+    let steps = (0..APPS).flat_map(|app| registration_steps(rng.at(1).at(app), app, nodes));
+    let steps = steps.chain((0..count).map(|number| generate_request(rng.at(2).at(number), number, nodes)));
+    let (link, link_steps) = generate_link_steps(&plan);
     let steps = steps.chain(link_steps).chain(full_disk(&plan));
     plan.link = link;
     plan.callers = CALLERS;
     plan.real_cryptography = plan.seed.is_multiple_of(REAL_CRYPTOGRAPHY_EVERY);
-    plan.acts.extend(steps.map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }));
+    plan.acts.extend(steps.map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }));
     plan.acts.sort_by_key(|act| match &act.what {
         PlanItem::Step(step) => step.at,
         PlanItem::Expect(_) => None,
@@ -61,23 +61,23 @@ pub(super) fn with_requests(mut plan: Plan, count: u64) -> Plan {
     plan
 }
 
-fn app(number: u64) -> String {
+fn app_name(number: u64) -> String {
     format!("{APP_PREFIX}{number}")
 }
 
-fn register(rng: KeyedRng, number: u64, nodes: u64) -> [Step; 2] {
+fn registration_steps(rng: KeyedRng, number: u64, nodes: u64) -> [Step; 2] {
     let auth = if rng.at(0).permille(500) { Auth::ClientSecretPost } else { Auth::ClientSecretBasic };
     let create =
-        CreateClient { client: app(number), auth, audits: number.is_multiple_of(2), ..CreateClient::default() };
+        CreateClient { client: app_name(number), auth, audits: number.is_multiple_of(2), ..CreateClient::default() };
     let (at_ms, on) = (rng.at(1).between(FIRST_STEP_MS, FIRST_STEP_MS + REGISTRATION_MS), rng.at(2).below(nodes));
-    let verb = StepAction::from(create);
-    [step(at_ms, on, verb.clone()), step(at_ms + REGISTRATION_MS, (on + 1) % nodes, verb)]
+    let action = StepAction::from(create);
+    [step(at_ms, on, action.clone()), step(at_ms + REGISTRATION_MS, (on + 1) % nodes, action)]
 }
 
-fn request(rng: KeyedRng, number: u64, nodes: u64) -> Step {
+fn generate_request(rng: KeyedRng, number: u64, nodes: u64) -> Step {
     let (client, token) = (format!("{APP_PREFIX}*"), "x*".to_owned());
     let session = format!("v{}", rng.at(2).below(SESSIONS));
-    let verb = match rng.at(3).below(100) {
+    let action = match rng.at(3).below(100) {
         0..=39 => Token { token: format!("x{}", rng.at(1).below(TOKENS)), client, scope: None }.into(),
         40..=84 => {
             let by = rng.at(4).permille(500).then_some(client);
@@ -89,5 +89,5 @@ fn request(rng: KeyedRng, number: u64, nodes: u64) -> Step {
         97..=98 => EditClient { name: Some(format!("version {number}")), client, scope: None }.into(),
         _ => RotateSecret { client }.into(),
     };
-    step(rng.at(5).between(FIRST_STEP_MS + REGISTRATION_MS, FAULT_PHASE_MS), rng.at(6).below(nodes), verb)
+    step(rng.at(5).between(FIRST_STEP_MS + REGISTRATION_MS, FAULT_PHASE_MS), rng.at(6).below(nodes), action)
 }

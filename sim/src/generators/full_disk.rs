@@ -13,12 +13,12 @@ const MAX_FAULTS: u64 = 4;
 
 /// The steps that keep one node's disk full, in some plans.
 pub(super) fn full_disk(plan: &Plan) -> Vec<Step> {
-    let chance = KeyedRng::of(plan.seed, FULL_DISK);
-    if !chance.permille(SHARE_PERMILLE) {
+    let rng = KeyedRng::new(plan.seed, FULL_DISK);
+    if !rng.permille(SHARE_PERMILLE) {
         return Vec::new();
     }
-    let node = chance.at(0).below(plan.nodes.len() as u64);
-    let first_ms = chance.at(1).between(FIRST_STEP_MS, FAULT_PHASE_MS - MAX_FAULTS * INTERVAL_MS);
+    let node = rng.at(0).below(plan.nodes.len() as u64);
+    let first_ms = rng.at(1).between(FIRST_STEP_MS, FAULT_PHASE_MS - MAX_FAULTS * INTERVAL_MS);
     let fault = |number| step(first_ms + number * INTERVAL_MS, node, FailDisk { yes: TrueFlag, lasts: None }.into());
-    (0..chance.at(2).between(2, MAX_FAULTS)).map(fault).collect()
+    (0..rng.at(2).between(2, MAX_FAULTS)).map(fault).collect()
 }

@@ -7,43 +7,43 @@ use super::{membership, oauth_flows, outages, password_links, workload};
 use crate::plan::action::*;
 use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, CodePolicy, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan, PlanItem,
-    Range, SlowMessages, Span, Start, Step, TokenSettings,
+    ClockError, ClockShift, CodePolicy, DurationRange, FaultProfile, GossipSettings, InitialMembership, KeyedRng,
+    NodeSelector, Plan, PlanEntry, PlanItem, SlowMessages, Span, Step, TokenSettings,
 };
 
 // The following constants are RNG keys, one for each part of a plan. Changing one changes the plans of existing
 // seeds.
-const NODES: u64 = 1;
-const TIMING: u64 = 2;
-const NETWORK: u64 = 3;
-const DISK: u64 = 4;
-const CLOCK: u64 = 5;
+const NODES_KEY: u64 = 1;
+const TIMING_KEY: u64 = 2;
+const NETWORK_KEY: u64 = 3;
+const DISK_KEY: u64 = 4;
+const CLOCK_KEY: u64 = 5;
 const CLIENT_WORKLOAD: u64 = 6;
-const FAULT: u64 = 7;
-const HEALING: u64 = 8;
-const MEMBERSHIP: u64 = 9;
-const BYZANTINE: u64 = 10;
-const SETUP: u64 = 11;
+const FAULT_KEY: u64 = 7;
+const HEALING_KEY: u64 = 8;
+const MEMBERSHIP_KEY: u64 = 9;
+const BYZANTINE_KEY: u64 = 10;
+const SETUP_KEY: u64 = 11;
 const USER_WORKLOAD: u64 = 12;
 const CRUD_WORKLOAD: u64 = 13;
-const APPS: u64 = 14;
-const OUTAGES: u64 = 41;
-const NEWCOMERS: u64 = 42;
-const DEVICES: u64 = 15;
-const INVITED: u64 = 16;
+const APPS_KEY: u64 = 14;
+const OUTAGES_KEY: u64 = 41;
+const NEWCOMERS_KEY: u64 = 42;
+const DEVICES_KEY: u64 = 15;
+const INVITED_KEY: u64 = 16;
 
 pub(super) const FAULT_PHASE_MS: u64 = 10_000;
 pub(super) const FIRST_STEP_MS: u64 = 300;
 /// A client that may introspect all tokens. No generated step deletes it.
 pub(super) const AUDITOR: &str = "auditor";
-/// The number of fault families that [`fault`] draws from.
-pub(super) const FAMILIES: u64 = 14;
+/// The number of fault families that [`random_fault`] draws from.
+pub(super) const FAULT_FAMILY_COUNT: u64 = 14;
 const DRIFT_MS: u64 = 10_000;
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 pub fn generate(seed: u64) -> Plan {
-    let root = KeyedRng::of(seed, 0);
-    let nodes = match root.at(NODES).below(20) {
+    let root = KeyedRng::new(seed, 0);
+    let nodes = match root.at(NODES_KEY).below(20) {
         0 | 1 => 2,
         2..=5 => 3,
         6..=8 => 4,
@@ -55,42 +55,46 @@ pub fn generate(seed: u64) -> Plan {
 
 /// The plan of a seed for a cluster of `count` nodes, at least two.
 pub fn generate_for(seed: u64, count: usize) -> Plan {
-    let root = KeyedRng::of(seed, 0);
+    let root = KeyedRng::new(seed, 0);
     let nodes = count as u64;
-    let mut steps = workload::clients(root.at(CLIENT_WORKLOAD), nodes);
-    steps.extend(workload::users(root.at(USER_WORKLOAD), nodes));
-    steps.extend(workload::collections(root.at(CRUD_WORKLOAD), nodes));
-    steps.extend(oauth_flows::apps(root.at(APPS), nodes));
-    steps.extend(outages::app_outage(root.at(OUTAGES), nodes));
-    steps.extend(faults(root.at(FAULT), nodes));
+    let mut steps = workload::client_steps(root.at(CLIENT_WORKLOAD), nodes);
+    steps.extend(workload::user_steps(root.at(USER_WORKLOAD), nodes));
+    steps.extend(workload::collection_steps(root.at(CRUD_WORKLOAD), nodes));
+    steps.extend(oauth_flows::generate_code_flows(root.at(APPS_KEY), nodes));
+    steps.extend(outages::app_outage(root.at(OUTAGES_KEY), nodes));
+    steps.extend(random_faults(root.at(FAULT_KEY), nodes));
     steps.extend(super::codes::fault_phase_steps(seed, nodes));
-    steps.extend(byzantine_steps(root.at(BYZANTINE), nodes));
-    steps.extend(oauth_flows::devices(root.at(DEVICES), nodes));
-    steps.extend(password_links::password_link_steps(root.at(INVITED), nodes));
-    steps.extend(super::recovery::disasters(seed, nodes));
+    steps.extend(byzantine_steps(root.at(BYZANTINE_KEY), nodes));
+    steps.extend(oauth_flows::generate_device_flows(root.at(DEVICES_KEY), nodes));
+    steps.extend(password_links::password_link_steps(root.at(INVITED_KEY), nodes));
+    steps.extend(super::recovery::generate_disaster(seed, nodes));
     complete_plan(seed, count, steps)
 }
 
 /// Builds a seed's plan around these requests and faults, by generating its settings, clock errors and membership
 /// changes.
 pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Plan {
-    let (root, nodes) = (KeyedRng::of(seed, 0), count as u64);
-    let (gossip, tokens) = timing_settings(root.at(TIMING));
+    let (root, nodes) = (KeyedRng::new(seed, 0), count as u64);
+    let (gossip, tokens) = timing_settings(root.at(TIMING_KEY));
     separate_clock_jumps(&mut steps);
-    let healing = if root.at(HEALING).permille(120) { nodes - 1 } else { 0 };
-    let members_rng = root.at(MEMBERSHIP);
+    let healing = if root.at(HEALING_KEY).permille(120) { nodes - 1 } else { 0 };
+    let members_rng = root.at(MEMBERSHIP_KEY);
     let mut plan = Plan {
         story: format!("Generated from seed {seed}."),
         seed,
         forgiving: true,
         patterns: true,
-        start: if root.at(SETUP).permille(850) { Start::Acquainted } else { Start::Cluster },
-        until: Span::of_ms(FAULT_PHASE_MS),
+        start: if root.at(SETUP_KEY).permille(850) {
+            InitialMembership::Acquainted
+        } else {
+            InitialMembership::Cluster
+        },
+        until: Span::from_ms(FAULT_PHASE_MS),
         heals: (0..healing).map(name).collect(),
         gossip,
         tokens,
-        weather: random_profile(root.at(NETWORK), root.at(DISK)),
-        ..Plan::of(count)
+        weather: random_profile(root.at(NETWORK_KEY), root.at(DISK_KEY)),
+        ..Plan::with_nodes(count)
     };
     if count > 2 && healing == 0 && members_rng.permille(60) {
         plan.uninvited = vec![name(nodes - 1)];
@@ -103,7 +107,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
             Restart { yes: TrueFlag }.into(),
         ));
     }
-    steps.extend(membership::newcomer(&mut plan, root.at(NEWCOMERS)));
+    steps.extend(membership::generate_join(&mut plan, root.at(NEWCOMERS_KEY)));
     if members_rng.at(9).permille(80) {
         plan.older = vec![name(members_rng.at(10).below(nodes))];
     } else if members_rng.at(11).permille(100) {
@@ -120,9 +124,10 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
         steps.extend(lost_files(members_rng.at(8), nodes - 1));
     }
     steps.sort_by_key(|step| step.at);
-    plan.acts = steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }).collect();
+    plan.acts =
+        steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }).collect();
     for node in 0..nodes {
-        let error = clock(root.at(CLOCK), node);
+        let error = random_clock_error(root.at(CLOCK_KEY), node);
         if error != ClockError::default() {
             plan.clocks.insert(name(node), error);
         }
@@ -135,13 +140,13 @@ pub(super) fn one_of(rng: KeyedRng, values: &[u64]) -> u64 {
 }
 
 pub(super) fn timing_settings(rng: KeyedRng) -> (GossipSettings, TokenSettings) {
-    let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(rng.at(at), values)));
+    let ms = |at: u64, values: &[u64]| Some(Span::from_ms(one_of(rng.at(at), values)));
     let gossip = GossipSettings {
         interval: ms(0, &[500, 1000, 2000, 2000, 2000, 2000]),
         heartbeat: ms(1, &[2000, 3000, 4000]),
         fanout: Some(one_of(rng.at(2), &[1, 2, 3]) as usize),
         round_timeout: ms(3, &[500, 1000, 2000]),
-        max_clock_drift: Some(Span::of_ms(DRIFT_MS)),
+        max_clock_drift: Some(Span::from_ms(DRIFT_MS)),
         remove_horizon: ms(7, &[1_000, 4_000, DAY_MS, 30 * DAY_MS]),
         part_cells: rng.at(8).permille(300).then(|| one_of(rng.at(9), &[1, 2, 5]) as usize),
     };
@@ -155,77 +160,80 @@ pub(super) fn timing_settings(rng: KeyedRng) -> (GossipSettings, TokenSettings) 
 }
 
 /// Returns 0 half of the time, and otherwise a random rate from 1 to `max`.
-pub(super) fn rate(rng: KeyedRng, max: u64) -> u64 {
+pub(super) fn random_rate(rng: KeyedRng, max: u64) -> u64 {
     if rng.at(0).permille(500) { 0 } else { rng.at(1).between(1, max) }
 }
 
 pub(super) fn random_profile(network: KeyedRng, disk: KeyedRng) -> FaultProfile {
     let min_ms = one_of(network.at(0), &[0, 1, 5]);
     let max_ms = min_ms + one_of(network.at(1), &[1, 5, 30, 120]);
-    let slow = rate(network.at(2), 150);
+    let slow = random_rate(network.at(2), 150);
     let commit_ms = one_of(disk, &[0, 1, 5, 40]);
     FaultProfile {
-        latency: Range { min: Span::of_ms(min_ms), max: Span::of_ms(max_ms) },
+        latency: DurationRange { min: Span::from_ms(min_ms), max: Span::from_ms(max_ms) },
         slow: SlowMessages {
             permille: slow,
-            up_to: Span::of_ms(if slow == 0 { 0 } else { one_of(network.at(3), &[100, 400, 1500]) }),
+            up_to: Span::from_ms(if slow == 0 { 0 } else { one_of(network.at(3), &[100, 400, 1500]) }),
         },
-        lost_requests: rate(network.at(4), 200),
-        lost_replies: rate(network.at(5), 200),
+        lost_requests: random_rate(network.at(4), 200),
+        lost_replies: random_rate(network.at(5), 200),
         silent: one_of(network.at(6), &[0, 500, 1000]),
-        twice: rate(network.at(7), 200),
-        corrupt: rate(network.at(8), 100),
+        twice: random_rate(network.at(7), 200),
+        corrupt: random_rate(network.at(8), 100),
         truncated: if network.at(9).permille(100) { 50 } else { 0 },
         bandwidth: if network.at(10).permille(100) { 64 } else { 0 },
-        commit: Range { min: Span::of_ms(commit_ms / 4), max: Span::of_ms(commit_ms) },
+        commit: DurationRange { min: Span::from_ms(commit_ms / 4), max: Span::from_ms(commit_ms) },
     }
 }
 
-pub(super) fn clock(rng: KeyedRng, node: u64) -> ClockError {
+pub(super) fn random_clock_error(rng: KeyedRng, node: u64) -> ClockError {
     if rng.at(100).permille(400) {
         return ClockError::default();
     }
-    ClockError { offset: ClockShift(rng.at(node).at(1).around(DRIFT_MS / 5)), ppm: rng.at(node).at(2).around(500) }
+    ClockError {
+        offset: ClockShift(rng.at(node).at(1).plus_or_minus(DRIFT_MS / 5)),
+        ppm: rng.at(node).at(2).plus_or_minus(500),
+    }
 }
 
-pub(super) fn step(at_ms: u64, on: u64, verb: StepAction) -> Step {
-    Step { at: Some(Span::of_ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb }
+pub(super) fn step(at_ms: u64, on: u64, action: StepAction) -> Step {
+    Step { at: Some(Span::from_ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb: action }
 }
 
 /// Generates faults from a random subset of the families. Unless the subset is empty, there are at least
 /// `MIN_FAULTS`, so that some of them overlap.
-pub(super) fn faults(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn random_faults(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     const MIN_FAULTS: u64 = 6;
-    let on: Vec<u64> = (0..FAMILIES).filter(|family| rng.at(*family).permille(350)).collect();
+    let on: Vec<u64> = (0..FAULT_FAMILY_COUNT).filter(|family| rng.at(*family).permille(350)).collect();
     if on.is_empty() {
         return Vec::new();
     }
     let count = rng.at(50).between(MIN_FAULTS, 8);
-    (0..count).flat_map(|n| fault(rng.at(1000 + n), n, nodes, &on)).collect()
+    (0..count).flat_map(|n| random_fault(rng.at(1000 + n), n, nodes, &on)).collect()
 }
 
-pub(super) fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
-    let on = draw.at(1).below(nodes);
-    let at_ms = draw.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS - 1000);
-    let lasts = Some(Span::of_ms(draw.at(3).between(50, 4000)));
-    let other = name((on + 1 + draw.at(4).below(nodes.max(2) - 1)) % nodes);
-    let down = |max_ms: u64| Some(Span::of_ms(draw.at(5).between(0, max_ms)));
-    let verb = match one_of(draw.at(0), families) {
+pub(super) fn random_fault(rng: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
+    let on = rng.at(1).below(nodes);
+    let at_ms = rng.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS - 1000);
+    let lasts = Some(Span::from_ms(rng.at(3).between(50, 4000)));
+    let other = name((on + 1 + rng.at(4).below(nodes.max(2) - 1)) % nodes);
+    let down = |max_ms: u64| Some(Span::from_ms(rng.at(5).between(0, max_ms)));
+    let action = match one_of(rng.at(0), families) {
         0 => Kill { yes: TrueFlag, lasts: down(3000) }.into(),
         1 => LoseDisk { yes: TrueFlag, lasts: down(3000) }.into(),
-        2 => return restore(draw, number, at_ms, on),
+        2 => return backup_and_restore(rng, number, at_ms, on),
         3 => FailDisk { yes: TrueFlag, lasts: down(2500) }.into(),
-        4 => SlowDisk { by: Span::of_ms(draw.at(5).between(20, 400)), lasts }.into(),
+        4 => SlowDisk { by: Span::from_ms(rng.at(5).between(20, 400)), lasts }.into(),
         5 => Pause { yes: TrueFlag, lasts }.into(),
-        6 => Partition { groups: groups(draw.at(5), nodes), lasts }.into(),
+        6 => Partition { groups: partition_groups(rng.at(5), nodes), lasts }.into(),
         7 => Cut { to: other, lasts }.into(),
-        8 => StepClock { by: shift(draw.at(5)), lasts }.into(),
-        9 => Replay { back: draw.at(5).below(40) }.into(),
+        8 => StepClock { by: random_clock_shift(rng.at(5)), lasts }.into(),
+        9 => Replay { back: rng.at(5).below(40) }.into(),
         10 => Clog { to: other, lasts }.into(),
         11 => FreezeClock { yes: TrueFlag, lasts }.into(),
         12 => TearDisk { yes: TrueFlag, lasts: down(2000) }.into(),
         _ => {
-            let what = match draw.at(5).below(16) {
+            let what = match rng.at(5).below(16) {
                 0 => Forgery::Oversized,
                 1..=5 => Forgery::Noise,
                 6..=10 => Forgery::Truncated,
@@ -234,7 +242,7 @@ pub(super) fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -
             Forge { what }.into()
         }
     };
-    vec![step(at_ms, on, verb)]
+    vec![step(at_ms, on, action)]
 }
 
 /// In 3% of plans, an attacker has a member's keys and sends forged messages. The attacker never sends two nodes
@@ -246,11 +254,11 @@ pub(super) fn byzantine_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     let on = rng.at(1).below(nodes);
     let one = |n: u64| {
         let draw = rng.at(100 + n);
-        let verb = match draw.at(0).below(2) {
+        let action = match draw.at(0).below(2) {
             0 => ForgeDots { of: name((on + 1 + draw.at(1).below(nodes - 1)) % nodes) }.into(),
-            _ => LieAboutTime { by: shift(draw.at(1)) }.into(),
+            _ => LieAboutTime { by: random_clock_shift(draw.at(1)) }.into(),
         };
-        step(draw.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS), on, verb)
+        step(draw.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS), on, action)
     };
     (0..rng.at(2).between(1, 5)).map(one).collect()
 }
@@ -263,7 +271,7 @@ pub(super) fn lost_files(rng: KeyedRng, members: u64) -> Vec<Step> {
     let one = |n: u64| {
         let draw = rng.at(n + 1);
         let file = if draw.at(0).permille(750) { TrustFile::Cluster } else { TrustFile::Peers };
-        let lasts = Some(Span::of_ms(draw.at(1).between(0, 1500)));
+        let lasts = Some(Span::from_ms(draw.at(1).between(0, 1500)));
         let lose = LoseFile { file, restored: draw.at(2).permille(250), lasts };
         step(draw.at(3).between(FIRST_STEP_MS, FAULT_PHASE_MS - 1000), draw.at(4).below(members), lose.into())
     };
@@ -271,10 +279,10 @@ pub(super) fn lost_files(rng: KeyedRng, members: u64) -> Vec<Step> {
 }
 
 /// Copies the disk of a node, and puts the copy back later.
-fn restore(draw: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
+fn backup_and_restore(rng: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
     let backup = format!("b{number}");
-    let taken_ms = at_ms.saturating_sub(draw.at(6).between(100, 8000)).max(1);
-    let lasts = Some(Span::of_ms(draw.at(5).between(0, 2000)));
+    let taken_ms = at_ms.saturating_sub(rng.at(6).between(100, 8000)).max(1);
+    let lasts = Some(Span::from_ms(rng.at(5).between(0, 2000)));
     vec![
         step(taken_ms, on, Backup { backup: backup.clone() }.into()),
         step(at_ms, on, RestoreBackup { backup, lasts }.into()),
@@ -282,7 +290,7 @@ fn restore(draw: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
 }
 
 /// Splits the nodes into two groups. Sometimes one node is in both, as a bridge.
-pub(super) fn groups(rng: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
+pub(super) fn partition_groups(rng: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
     let groups = random_split(rng, nodes as usize).into_iter();
     groups.map(|group| group.into_iter().map(|node| name(node as u64)).collect()).collect()
 }
@@ -302,10 +310,10 @@ pub(super) fn separate_clock_jumps(steps: &mut [Step]) {
 }
 
 /// A step of a clock, either within the allowed drift or far beyond it.
-fn shift(rng: KeyedRng) -> ClockShift {
+fn random_clock_shift(rng: KeyedRng) -> ClockShift {
     ClockShift(match rng.at(0).below(3) {
-        0 => rng.at(1).around(DRIFT_MS / 5),
-        1 => rng.at(1).around(100 * DRIFT_MS),
-        _ => rng.at(1).around(DAY_MS),
+        0 => rng.at(1).plus_or_minus(DRIFT_MS / 5),
+        1 => rng.at(1).plus_or_minus(100 * DRIFT_MS),
+        _ => rng.at(1).plus_or_minus(DAY_MS),
     })
 }

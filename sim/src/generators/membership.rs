@@ -12,34 +12,34 @@ const EXPELLED_PERMILLE: u64 = 450;
 const REVOKED_PERMILLE: u64 = 200;
 
 /// In some plans whose nodes are all members, turns one node into a newcomer. Returns the steps by which it joins.
-pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
-    if !plan.heals.is_empty() || !plan.uninvited.is_empty() || !chance.permille(SHARE_PERMILLE) {
+pub(super) fn generate_join(plan: &mut Plan, rng: KeyedRng) -> Vec<Step> {
+    if !plan.heals.is_empty() || !plan.uninvited.is_empty() || !rng.permille(SHARE_PERMILLE) {
         return Vec::new();
     }
     let last = plan.nodes.len() as u64 - 1;
-    let expels = last >= 3 && chance.at(0).permille(EXPELLED_PERMILLE);
-    let inviter = if expels { last - 1 } else { chance.at(1).below(last) };
+    let expels = last >= 3 && rng.at(0).permille(EXPELLED_PERMILLE);
+    let inviter = if expels { last - 1 } else { rng.at(1).below(last) };
     plan.newcomers = vec![name(last)];
-    let at_ms = chance.at(2).between(FIRST_STEP_MS, 2_500);
+    let at_ms = rng.at(2).between(FIRST_STEP_MS, 2_500);
     let invite = |invitation: &str| InviteNode { invitation: invitation.into() }.into();
     let join = || Join { node: name(last), invitation: "i*".into() }.into();
     // The second attempt is a retry, a join with another invitation, or a request to the wrong member.
-    let second = if chance.at(3).permille(250) { chance.at(4).below(last) } else { inviter };
+    let second = if rng.at(3).permille(250) { rng.at(4).below(last) } else { inviter };
     let mut steps = vec![
         step(at_ms, inviter, invite("i0")),
         step(at_ms + 400, inviter, join()),
         step(at_ms + 1_500, inviter, invite("i1")),
         step(at_ms + 1_900, second, join()),
     ];
-    if chance.at(8).permille(REVOKED_PERMILLE) {
+    if rng.at(8).permille(REVOKED_PERMILLE) {
         let revoke = RevokeNodeInvitation { invitation: "i0".into() }.into();
-        steps.push(step(at_ms + chance.at(9).between(200, 420), chance.at(10).below(last), revoke));
+        steps.push(step(at_ms + rng.at(9).between(200, 420), rng.at(10).below(last), revoke));
     }
     if expels {
         plan.heals = (0..inviter).map(name).collect();
-        let (at_ms, on) = (chance.at(5).between(at_ms, FAULT_PHASE_MS), chance.at(6).below(inviter));
+        let (at_ms, on) = (rng.at(5).between(at_ms, FAULT_PHASE_MS), rng.at(6).below(inviter));
         steps.push(step(at_ms, on, Expel { node: name(inviter) }.into()));
-        steps.extend(lost_files(chance.at(7), inviter));
+        steps.extend(lost_files(rng.at(7), inviter));
     }
     steps
 }

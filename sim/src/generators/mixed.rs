@@ -5,19 +5,19 @@ use super::fault_schedule::{generate_faults, generate_partition};
 use super::generate::step;
 use super::scripted::pick;
 use crate::plan::action::{Perform, StepAction};
-use crate::plan::{Act, KeyedRng, Plan, PlanItem, Span, Step};
+use crate::plan::{KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS};
 
-const PURPOSE: u64 = 73;
+const RNG_KEY: u64 = 73;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_MS: u64 = 1_300;
 /// More than the smaller tables and quotas allow.
-const BURST: u32 = 110;
+const BURST_SIZE: u32 = 110;
 
 /// The operations of an administrative race: those that it repeats, and those that it may add. A caller can follow
 /// the name.
-const THEMES: &[(&[&str], &[&str])] = &[
+const RACE_OPERATIONS: &[(&[&str], &[&str])] = &[
     (
         &["edit-app", "submit-app"],
         &["rewrite-app", "rewrite-app", "apply-app", "apply-app", "delete-app", "add-app", "restrict-app"],
@@ -55,9 +55,9 @@ const THEMES: &[(&[&str], &[&str])] = &[
 
 /// The mixed plan of a seed.
 pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
-    let ((mut plan, windows), rng) = (generate_faults(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
-    let (mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
-    let mut steps = mix.setup(&plan, rng);
+    let ((mut plan, windows), rng) = (generate_faults(seed, is_turmoil), KeyedRng::new(seed, RNG_KEY));
+    let (mix, nodes) = (WorkloadMix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    let mut steps = mix.setup_steps(&plan, rng);
     let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
     let count = rng.at(1).between(70, 130);
     // A repeated revocation would hide that an earlier one has lapsed.
@@ -65,16 +65,19 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
     let routine_from = skip.filter(|_| rng.at(5).permille(600));
     for (index, window) in windows.iter().enumerate() {
         let rng = rng.at(2).at(index as u64);
-        let operations = mix.operations(rng, routine_from.is_some_and(|from| window.start >= from.ms()));
+        let operations = mix.choose_operations(rng, routine_from.is_some_and(|from| window.start >= from.ms()));
         for number in 0..(count * (window.end - window.start)).div_ceil(total_ms) {
             let rng = rng.at(number);
             let (operation, at_ms) = (pick(rng.at(0), &operations), rng.at(1).between(window.start, window.end));
-            plan.until = plan.until.max(Span::of_ms(at_ms + operation.duration_ms));
-            let (perform, node) = (mix.step(operation, rng.at(2)), rng.at(3).below(nodes));
-            for earlier in
-                operation.after.iter().filter_map(|name| Operation::named(name)).filter(|_| rng.at(4).permille(600))
+            plan.until = plan.until.max(Span::from_ms(at_ms + operation.duration_ms));
+            let (perform, node) = (mix.generate_step(operation, rng.at(2)), rng.at(3).below(nodes));
+            for earlier in operation
+                .after
+                .iter()
+                .filter_map(|name| Operation::find_by_name(name))
+                .filter(|_| rng.at(4).permille(600))
             {
-                let mut before = mix.step(earlier, rng.at(5));
+                let mut before = mix.generate_step(earlier, rng.at(5));
                 for (valid, own, shared) in
                     [(earlier.users, &mut before.user, &perform.user), (earlier.apps, &mut before.app, &perform.app)]
                 {
@@ -94,8 +97,8 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
 /// A plan in which one or two changes race with each other, and with routine operations on the other side of a
 /// partition. All concern one user and one app, and no later change hides their effects.
 pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
-    let ((plan, windows), rng) = (generate_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
-    let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    let ((plan, windows), rng) = (generate_partition(seed, is_turmoil), KeyedRng::new(seed, RNG_KEY));
+    let (mut mix, nodes) = (WorkloadMix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     (mix.users, mix.apps, mix.stray_permille) = ([mix.users[0]; 3], [mix.apps[0]; 3], 0);
     let is_eligible = |it: &&Operation| {
         let can_run = (is_turmoil || !it.needs_http) && it.duration_ms == 0 && !it.is_procedure();
@@ -103,13 +106,14 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
     };
     // Operations that name the user or the app are the most likely to interact.
     let weight = |it: &Operation| it.weight << (usize::from(!it.users.is_empty()) + usize::from(!it.apps.is_empty()));
-    let weighted = Operation::mixed().filter(is_eligible).flat_map(|it| std::iter::repeat_n(it, weight(it)));
+    let weighted =
+        Operation::for_mixed_plans().filter(is_eligible).flat_map(|it| std::iter::repeat_n(it, weight(it)));
     let (routine, changes): (Vec<_>, Vec<_>) = weighted.partition(|it| it.is_routine);
-    let mut steps = mix.setup(&plan, rng);
+    let mut steps = mix.setup_steps(&plan, rng);
     let mut add = |rng: KeyedRng, period: usize, operation: &Operation| {
         let at_ms = rng.at(1).between(windows[period].start, windows[period].end);
         let node = pick(rng.at(2), &[0, rng.at(3).between(1, nodes - 1)]);
-        steps.push(step(at_ms, node, mix.step(operation, rng.at(4)).into()));
+        steps.push(step(at_ms, node, mix.generate_step(operation, rng.at(4)).into()));
     };
     for (period, number) in (0..windows.len()).flat_map(|period| (0..8).map(move |number| (period, number))) {
         let rng = rng.at(2).at(period as u64).at(number);
@@ -119,7 +123,7 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
     for rng in (0..pick(rng.at(7), &[1, 2, 4, 6])).map(|number| rng.at(8).at(number)) {
         let change = pick(rng.at(0), &changes);
         add(rng, pick(rng.at(5), &[0, 1, 1, 1, 1, 2]), change);
-        for earlier in change.after.iter().filter_map(|name| Operation::named(name)) {
+        for earlier in change.after.iter().filter_map(|name| Operation::find_by_name(name)) {
             add(rng.at(6), rng.at(7).below(2) as usize, earlier);
         }
     }
@@ -129,21 +133,21 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
 /// A plan in which administrators, a pipeline and limited callers change the same objects before, during and after a
 /// partition, or under the faults of a mixed plan.
 pub(crate) fn generate_admin_race(seed: u64, is_turmoil: bool) -> Plan {
-    let rng = KeyedRng::of(seed, PURPOSE);
+    let rng = KeyedRng::new(seed, RNG_KEY);
     let draw = if rng.at(10).permille(500) { generate_faults } else { generate_partition };
     let (mut plan, windows) = draw(seed, is_turmoil);
-    let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    let (mut mix, nodes) = (WorkloadMix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     (mix.users, mix.apps) = ([pick(rng.at(1), EDITED_USERS); 3], [pick(rng.at(2), EDITED_APPS); 3]);
     (mix.callers, mix.stray_permille) = (["", "", "", "", CALLERS[0], CALLERS[1]], 0);
-    let mut steps = mix.setup(&plan, rng);
+    let mut steps = mix.setup_steps(&plan, rng);
     // A procedure does not declare the fields that it edits.
     steps.truncate(SETUP_MS.len());
-    let (repeated, optional) = pick(rng.at(5), THEMES);
+    let (repeated, optional) = pick(rng.at(5), RACE_OPERATIONS);
     let mut names = repeated.repeat(3);
     names.extend((0..).zip(optional).filter(|(index, _)| rng.at(6).at(*index).permille(500)).map(|(_, name)| *name));
     let parse = |name: &'static str| {
         let mut words = name.split(' ');
-        (words.next().and_then(Operation::named).expect("themes name operations"), words.next())
+        (words.next().and_then(Operation::find_by_name).expect("themes name operations"), words.next())
     };
     let choices = Vec::from_iter(names.into_iter().map(parse).filter(|(it, _)| is_turmoil || !it.needs_http));
     let mut times = Vec::new();
@@ -161,9 +165,9 @@ pub(crate) fn generate_admin_race(seed: u64, is_turmoil: bool) -> Plan {
     for (number, at_ms) in (0..).zip(times) {
         let rng = rng.at(8).at(number);
         let (operation, caller) = pick(rng.at(0), &choices);
-        let mut perform = mix.step(operation, rng.at(1));
+        let mut perform = mix.generate_step(operation, rng.at(1));
         perform.by = caller.map_or(perform.by, str::to_owned);
-        plan.until = plan.until.max(Span::of_ms(at_ms + operation.duration_ms));
+        plan.until = plan.until.max(Span::from_ms(at_ms + operation.duration_ms));
         let other = if nodes > 1 { rng.at(3).between(1, nodes - 1) } else { 0 };
         steps.push(step(at_ms, pick(rng.at(2), &[0, other]), perform.into()));
     }
@@ -175,13 +179,13 @@ fn is_compatible(valid: &[&str], chosen: &[&str]) -> bool {
 }
 
 fn with_steps(mut plan: Plan, steps: Vec<Step>) -> Plan {
-    plan.acts.extend(steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }));
+    plan.acts.extend(steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }));
     plan.acts.sort_by_key(|act| if let PlanItem::Step(step) = &act.what { step.at } else { None });
     plan
 }
 
 /// The choices of one seed. A list repeats its frequent items.
-struct Mix {
+struct WorkloadMix {
     enabled: Vec<&'static Operation>,
     users: [&'static str; 3],
     apps: [&'static str; 3],
@@ -194,12 +198,12 @@ struct Mix {
 }
 
 /// Draws are keyed by name, so that a new operation does not change which others a seed enables.
-fn keyed(rng: KeyedRng, operation: &Operation) -> KeyedRng {
+fn operation_rng(rng: KeyedRng, operation: &Operation) -> KeyedRng {
     operation.name.bytes().fold(rng, |rng, byte| rng.at(byte.into()))
 }
 
-impl Mix {
-    fn new(rng: KeyedRng, is_turmoil: bool) -> Mix {
+impl WorkloadMix {
+    fn new(rng: KeyedRng, is_turmoil: bool) -> WorkloadMix {
         let users = [0, 0, rng.at(7).below(2)].map(|index| pick(rng.at(0).at(index), USERS));
         let apps = [0, 0, rng.at(8).below(2)].map(|index| pick(rng.at(1).at(index), APPS));
         // One revocation hides the failure of another, so many seeds enable only a few.
@@ -215,17 +219,17 @@ impl Mix {
                 false if operation.users.len() == 1 || operation.apps.len() == 1 => 600,
                 false => share,
             };
-            keyed(rng.at(3), operation).permille(permille)
+            operation_rng(rng.at(3), operation).permille(permille)
         };
-        let enabled: Vec<_> = Operation::mixed().filter(is_enabled).collect();
+        let enabled: Vec<_> = Operation::for_mixed_plans().filter(is_enabled).collect();
         let creations: Vec<_> =
-            Operation::mixed().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
+            Operation::for_mixed_plans().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
         let burst = (!is_turmoil && rng.at(5).permille(100)).then(|| pick(rng.at(6), &creations).name);
         let callers = ["", "", CALLERS[0], CALLERS[0], CALLERS[1], pick(rng.at(4), &CALLERS[..4])];
-        Mix { enabled, users, apps, callers, burst, stray_permille: 200, is_turmoil }
+        WorkloadMix { enabled, users, apps, callers, burst, stray_permille: 200, is_turmoil }
     }
 
-    fn setup(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
+    fn setup_steps(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
         let first = (0..plan.nodes.len() as u64).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
         let populate = Perform { name: "populate".into(), ..Perform::default() };
         let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
@@ -233,28 +237,28 @@ impl Mix {
             // Nothing can excuse a refusal yet, so this procedure must complete.
             let all = Operation::procedures();
             let procedure = &all[rng.at(3).below(all.len() as u64) as usize];
-            steps.push(step(FIRST_MS, first, self.step(procedure, rng.at(4)).into()));
+            steps.push(step(FIRST_MS, first, self.generate_step(procedure, rng.at(4)).into()));
         }
         steps
     }
 
     /// The operations of one period: the routine ones, and about half of the others.
-    fn operations(&self, rng: KeyedRng, is_routine_only: bool) -> Vec<&'static Operation> {
+    fn choose_operations(&self, rng: KeyedRng, is_routine_only: bool) -> Vec<&'static Operation> {
         let times = |operation: &Operation| match operation.is_routine {
             true => operation.weight,
             false if is_routine_only => 0,
-            false => 3 * operation.weight * usize::from(keyed(rng, operation).permille(500)),
+            false => 3 * operation.weight * usize::from(operation_rng(rng, operation).permille(500)),
         };
         let mut operations: Vec<_> = self.enabled.iter().flat_map(|it| std::iter::repeat_n(*it, times(it))).collect();
         // Probes present every credential to the core, but only requests reach the server's handlers and caches.
         for (name, divisor) in [("present", if self.is_turmoil { 4 } else { 12 }), ("populate", 40)] {
             let count = operations.len() / divisor + 1;
-            operations.extend(Operation::named(name).into_iter().cycle().take(count));
+            operations.extend(Operation::find_by_name(name).into_iter().cycle().take(count));
         }
         operations
     }
 
-    fn step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
+    fn generate_step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
         let choose = |rng: KeyedRng, valid: &[&str], preferred: &[&str]| {
             let preferred: Vec<&str> = preferred.iter().copied().filter(|name| valid.contains(name)).collect();
             let names = if preferred.is_empty() || rng.permille(self.stray_permille) { valid } else { &preferred };
@@ -266,7 +270,7 @@ impl Mix {
             app: choose(rng.at(2), operation.apps, &self.apps),
             by: if operation.has_caller() { pick(rng.at(3), &self.callers) } else { "" }.to_owned(),
             variant: rng.at(4).below(10_000),
-            times: (self.burst == Some(operation.name) && rng.at(5).permille(300)).then_some(BURST),
+            times: (self.burst == Some(operation.name) && rng.at(5).permille(300)).then_some(BURST_SIZE),
         }
     }
 }

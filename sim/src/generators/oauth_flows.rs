@@ -13,7 +13,7 @@ fn login(session: &str) -> StepAction {
 
 /// In a third of all plans, users sign in to an app. Some codes are redeemed on two nodes concurrently, as if stolen.
 /// Some users soon sign out or revoke their consent.
-pub(super) fn apps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn generate_code_flows(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(333) {
         return Vec::new();
     }
@@ -73,8 +73,8 @@ fn code_flow(draw: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) ->
         steps.extend((0..REFRESHES).map(|n| {
             let stolen = has_thief && n % 2 == 1;
             let lost = !stolen && draw.at(30 + n).permille(200);
-            let verb = Refresh { code: code.clone(), stolen, lost }.into();
-            step(at_ms + 1200 + 150 * n, draw.at(10 + n).below(nodes), verb)
+            let action = Refresh { code: code.clone(), stolen, lost }.into();
+            step(at_ms + 1200 + 150 * n, draw.at(10 + n).below(nodes), action)
         }));
     }
     let revoke = TakeBack { client, session: session.clone() }.into();
@@ -86,7 +86,7 @@ fn code_flow(draw: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) ->
 }
 
 /// In some plans, a user approves or denies a device authorization request, sometimes on two nodes concurrently.
-pub(super) fn devices(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn generate_device_flows(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(150) {
         return Vec::new();
     }

@@ -13,17 +13,17 @@ const CODE: &str = "g0";
 
 /// In some plans a user signs in to an app, the app goes down, and the session ends. Most outages outlast the first
 /// retry.
-pub(super) fn app_outage(chance: KeyedRng, nodes: u64) -> Vec<Step> {
-    if !chance.permille(SHARE_PERMILLE) {
+pub(super) fn app_outage(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+    if !rng.permille(SHARE_PERMILLE) {
         return Vec::new();
     }
-    let (on, at_ms) = (chance.at(0).below(nodes), chance.at(1).between(FIRST_STEP_MS + 500, 4_000));
+    let (on, at_ms) = (rng.at(0).below(nodes), rng.at(1).between(FIRST_STEP_MS + 500, 4_000));
     let (client, session, code) = (APP.to_owned(), SESSION.to_owned(), CODE.to_owned());
     let auth = Auth::ClientSecretBasic;
     let create = CreateClient { client: client.clone(), auth, app: true, hears: true, ..CreateClient::default() };
     let login = Login { user: USER.into(), password: PASSWORD.into(), name: Some(session.clone()) };
-    let down = AppDown { client: client.clone(), lasts: Span::of_ms(chance.at(2).between(1_000, 16_000)) };
-    let end = match chance.at(3).permille(750) {
+    let down = AppDown { client: client.clone(), lasts: Span::from_ms(rng.at(2).between(1_000, 16_000)) };
+    let end = match rng.at(3).permille(750) {
         true => Logout { session: session.clone() }.into(),
         false => EndSessions { user: USER.into() }.into(),
     };
@@ -37,6 +37,6 @@ pub(super) fn app_outage(chance: KeyedRng, nodes: u64) -> Vec<Step> {
         ),
         step(at_ms + 1_000, on, Redeem { code }.into()),
         step(at_ms + 1_200, on, down.into()),
-        step(at_ms + chance.at(4).between(1_500, 4_000), chance.at(5).below(nodes), end),
+        step(at_ms + rng.at(4).between(1_500, 4_000), rng.at(5).below(nodes), end),
     ]
 }

@@ -1,7 +1,7 @@
 //! Generates steps in which an administrator creates password links, a user sets a password with them, and an
 //! attacker uses stolen copies.
 
-use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, groups, step};
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, partition_groups, step};
 use crate::plan::action::*;
 use crate::plan::{KeyedRng, Span, Step};
 
@@ -27,7 +27,7 @@ pub(super) fn password_link_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         step(FIRST_STEP_MS, rng.at(2).below(nodes), add(ADMIN, Some(&password), true)),
         step(FIRST_STEP_MS + 600, rng.at(3).below(nodes), Login { user: ADMIN.into(), password, name }.into()),
     ];
-    steps.extend((0..rng.at(4).between(1, 4)).flat_map(|n| link(rng.at(100 + n), n, nodes)));
+    steps.extend((0..rng.at(4).between(1, 4)).flat_map(|n| link_steps(rng.at(100 + n), n, nodes)));
     if rng.at(13).permille(600) {
         let last = Reset { link: "last".into(), user: OWNER.into(), session: ADMIN_SESSION.into() };
         steps.push(step(UNUSED_MS, rng.at(14).below(nodes), last.into()));
@@ -39,7 +39,7 @@ pub(super) fn password_link_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         2 => Some(DeleteUser { user: maker() }.into()),
         _ => None,
     };
-    steps.extend(admin_removal.map(|verb| step(at_ms(6), rng.at(7).below(nodes), verb)));
+    steps.extend(admin_removal.map(|action| step(at_ms(6), rng.at(7).below(nodes), action)));
     if rng.at(8).permille(200) {
         let (disable, enable) = (DisableUser { user: OWNER.into() }, EnableUser { user: OWNER.into() });
         let on = rng.at(9).below(nodes);
@@ -50,7 +50,7 @@ pub(super) fn password_link_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 }
 
 /// Creates, opens and uses a link. Some links are used concurrently on two nodes, and some are used again later.
-fn link(rng: KeyedRng, number: u64, nodes: u64) -> Vec<Step> {
+fn link_steps(rng: KeyedRng, number: u64, nodes: u64) -> Vec<Step> {
     let (link, user, session) = (format!("l{number}"), OWNER.to_owned(), ADMIN_SESSION.to_owned());
     let at_ms = rng.at(0).between(FIRST_STEP_MS + 1000, FAULT_PHASE_MS - 2000);
     let on = |at: u64| rng.at(at).below(nodes);
@@ -72,7 +72,7 @@ fn link(rng: KeyedRng, number: u64, nodes: u64) -> Vec<Step> {
     let first = on(5);
     steps.push(step(at_ms + 800, first, use_link("mia's password", Some(&user_session), rng.at(6).permille(500))));
     if rng.at(7).permille(350) {
-        let split = Partition { groups: groups(rng.at(8), nodes), lasts: Some(Span::of_ms(1000)) };
+        let split = Partition { groups: partition_groups(rng.at(8), nodes), lasts: Some(Span::from_ms(1000)) };
         steps.extend(rng.at(9).permille(600).then(|| step(at_ms + 600, 0, split.into())));
         let other = (first + 1 + rng.at(20).below(nodes - 1)) % nodes;
         steps.push(step(at_ms + 800, other, use_link("attacker's password", None, false)));

@@ -1,12 +1,12 @@
 //! Generates race-free plans: each step waits for the previous one, and each object is changed on only one node. Such
 //! a plan must end in the same state in every mode, regardless of faults.
 
-use super::generate::{AUDITOR, one_of, rate};
+use super::generate::{AUDITOR, one_of, random_rate};
 use crate::plan::action::*;
 use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, Expect, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan, PlanItem, Range,
-    SlowMessages, Span, Step, TokenSettings,
+    ClockError, ClockShift, DurationRange, Expect, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan,
+    PlanEntry, PlanItem, SlowMessages, Span, Step, TokenSettings,
 };
 
 const CLIENTS: u64 = 5;
@@ -16,13 +16,13 @@ const TOKENS: u64 = 12;
 /// The maximum number of attempts to generate a step that is possible at this point of the plan.
 const MAX_ATTEMPTS: u64 = 6;
 /// The time that nodes have to converge, wherever the plan waits for convergence.
-const CONVERGENCE_TIMEOUT: Span = Span::of_ms(60_000);
+const CONVERGENCE_TIMEOUT: Span = Span::from_ms(60_000);
 
 /// Generates the race-free plan for a seed.
 pub fn generate_race_free(seed: u64) -> Plan {
-    let root = KeyedRng::of(seed, 900);
+    let root = KeyedRng::new(seed, 900);
     let nodes = 2 + root.at(0).below(3) as usize;
-    let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(root.at(at), values)));
+    let ms = |at: u64, values: &[u64]| Some(Span::from_ms(one_of(root.at(at), values)));
     let mut plan = Plan {
         story: format!("A plan without conflicting changes, generated from seed {seed}."),
         seed,
@@ -30,42 +30,43 @@ pub fn generate_race_free(seed: u64) -> Plan {
             interval: ms(1, &[100, 250, 500]),
             heartbeat: ms(2, &[1000, 2000]),
             round_timeout: ms(3, &[500, 1000]),
-            max_clock_drift: Some(Span::of_ms(10_000)),
+            max_clock_drift: Some(Span::from_ms(10_000)),
             ..GossipSettings::default()
         },
         tokens: TokenSettings {
-            access_ttl: Some(Span::of_ms(3_600_000)),
-            key_lifetime: Some(Span::of_ms(24 * 3_600_000)),
+            access_ttl: Some(Span::from_ms(3_600_000)),
+            key_lifetime: Some(Span::from_ms(24 * 3_600_000)),
             jwks_max_age: ms(4, &[500, 2000]),
             ..TokenSettings::default()
         },
         weather: fault_profile(root.at(5)),
-        ..Plan::of(nodes)
+        ..Plan::with_nodes(nodes)
     };
     for node in 0..nodes as u64 {
         let error = root.at(6).at(node);
-        let error = ClockError { offset: ClockShift(error.at(0).around(2000)), ppm: error.at(1).around(300) };
+        let error =
+            ClockError { offset: ClockShift(error.at(0).plus_or_minus(2000)), ppm: error.at(1).plus_or_minus(300) };
         plan.clocks.insert(plan.nodes[node as usize].clone(), error);
     }
     plan.acts =
         PlanGenerator { root: root.at(7), nodes: nodes as u64, acts: Vec::new(), state: PlannedState::default() }
-            .acts();
+            .generate_entries();
     plan
 }
 
 fn fault_profile(rng: KeyedRng) -> FaultProfile {
-    let slow = rate(rng.at(0), 100);
+    let slow = random_rate(rng.at(0), 100);
     FaultProfile {
-        latency: Range { min: Span::of_ms(1), max: Span::of_ms(one_of(rng.at(1), &[1, 10, 40])) },
-        slow: SlowMessages { permille: slow, up_to: Span::of_ms(if slow == 0 { 0 } else { 200 }) },
-        lost_requests: rate(rng.at(2), 200),
-        lost_replies: rate(rng.at(3), 200),
+        latency: DurationRange { min: Span::from_ms(1), max: Span::from_ms(one_of(rng.at(1), &[1, 10, 40])) },
+        slow: SlowMessages { permille: slow, up_to: Span::from_ms(if slow == 0 { 0 } else { 200 }) },
+        lost_requests: random_rate(rng.at(2), 200),
+        lost_replies: random_rate(rng.at(3), 200),
         silent: one_of(rng.at(4), &[0, 500]),
-        twice: rate(rng.at(5), 200),
-        corrupt: rate(rng.at(6), 100),
-        truncated: rate(rng.at(7), 50),
+        twice: random_rate(rng.at(5), 200),
+        corrupt: random_rate(rng.at(6), 100),
+        truncated: random_rate(rng.at(7), 50),
         bandwidth: 0,
-        commit: Range { min: Span::default(), max: Span::of_ms(one_of(rng.at(8), &[0, 5, 40])) },
+        commit: DurationRange { min: Span::default(), max: Span::from_ms(one_of(rng.at(8), &[0, 5, 40])) },
     }
 }
 
@@ -86,14 +87,14 @@ struct PlannedState {
 struct PlanGenerator {
     root: KeyedRng,
     nodes: u64,
-    acts: Vec<Act>,
+    acts: Vec<PlanEntry>,
     state: PlannedState,
 }
 
 impl PlanGenerator {
-    fn acts(mut self) -> Vec<Act> {
+    fn generate_entries(mut self) -> Vec<PlanEntry> {
         self.expect_convergence(true);
-        self.push_on(0, StepAction::CreateClient(client(AUDITOR.into(), None)));
+        self.push_on(0, StepAction::CreateClient(create_client(AUDITOR.into(), None)));
         self.expect_convergence(false);
         for number in 0..self.root.at(0).between(25, 40) {
             let rng = self.root.at(1).at(number);
@@ -101,7 +102,7 @@ impl PlanGenerator {
                 0..=69 => {
                     (0..MAX_ATTEMPTS).any(|attempt| self.try_add_request(rng.at(2).at(attempt), number));
                 }
-                _ => self.fault(rng.at(1)),
+                _ => self.add_fault(rng.at(1)),
             }
         }
         self.recover_node();
@@ -114,7 +115,7 @@ impl PlanGenerator {
     }
 
     fn push_step(&mut self, on: NodeSelector, action: StepAction) {
-        self.acts.push(Act {
+        self.acts.push(PlanEntry {
             line: 0,
             scene: None,
             what: PlanItem::Step(Step { at: None, on, refused: false, verb: action }),
@@ -133,20 +134,20 @@ impl PlanGenerator {
             ready: ready.then_some(true),
             ..Expect::default()
         };
-        self.acts.push(Act { line: 0, scene: None, what: PlanItem::Expect(expect) });
+        self.acts.push(PlanEntry { line: 0, scene: None, what: PlanItem::Expect(expect) });
     }
 
     /// Adds a client or operator request on the only node that changes the chosen object. Returns false if no step is
     /// possible.
     fn try_add_request(&mut self, rng: KeyedRng, number: u64) -> bool {
-        let object = rng.at(1).word();
+        let object = rng.at(1).to_u64();
         let away = self.state.unavailable.as_ref().map(|(node, _)| *node);
         let home = |object: u64| Some(object % self.nodes).filter(|home| Some(*home) != away);
         let (node, action) = match rng.at(0).below(10) {
-            0..=3 => (home(object % CLIENTS), self.client(object % CLIENTS, rng.at(2), number, away)),
-            4 | 5 => (home(self.token_owner(object)), self.token(self.token_owner(object), rng.at(2))),
-            6 | 7 => (home(object % SCOPES), self.scope(object % SCOPES, number, away)),
-            8 => (home(object % SESSIONS), self.session(object % SESSIONS, away)),
+            0..=3 => (home(object % CLIENTS), self.client_action(object % CLIENTS, rng.at(2), number, away)),
+            4 | 5 => (home(self.token_owner(object)), self.token_action(self.token_owner(object), rng.at(2))),
+            6 | 7 => (home(object % SCOPES), self.scope_action(object % SCOPES, number, away)),
+            8 => (home(object % SESSIONS), self.session_action(object % SESSIONS, away)),
             _ => (home(object), Some(RotateKey { yes: TrueFlag }.into())),
         };
         let (Some(node), Some(action)) = (node, action) else { return false };
@@ -154,7 +155,7 @@ impl PlanGenerator {
         true
     }
 
-    fn client(&mut self, client_at: u64, rng: KeyedRng, number: u64, away: Option<u64>) -> Option<StepAction> {
+    fn client_action(&mut self, client_at: u64, rng: KeyedRng, number: u64, away: Option<u64>) -> Option<StepAction> {
         if Some(client_at % self.nodes) == away {
             return None;
         }
@@ -163,7 +164,7 @@ impl PlanGenerator {
         match (*exists, rng.at(0).below(8)) {
             (None, _) => {
                 *exists = Some(true);
-                Some(StepAction::CreateClient(client(name, Some(format!("client {number}")))))
+                Some(StepAction::CreateClient(create_client(name, Some(format!("client {number}")))))
             }
             (Some(false), _) => None,
             (Some(true), 0) => {
@@ -190,7 +191,7 @@ impl PlanGenerator {
         self.state.tokens.get((object % count) as usize).copied().unwrap_or(0)
     }
 
-    fn token(&mut self, client_at: u64, rng: KeyedRng) -> Option<StepAction> {
+    fn token_action(&mut self, client_at: u64, rng: KeyedRng) -> Option<StepAction> {
         let token = self.state.tokens.iter().position(|of| *of == client_at)? as u64;
         let is_client = self.state.clients[client_at as usize] == Some(true);
         let is_away = self.state.unavailable.as_ref().is_some_and(|(node, _)| *node == client_at % self.nodes);
@@ -201,7 +202,7 @@ impl PlanGenerator {
         Some(introspect(token))
     }
 
-    fn scope(&mut self, scope_at: u64, number: u64, away: Option<u64>) -> Option<StepAction> {
+    fn scope_action(&mut self, scope_at: u64, number: u64, away: Option<u64>) -> Option<StepAction> {
         if Some(scope_at % self.nodes) == away {
             return None;
         }
@@ -214,7 +215,7 @@ impl PlanGenerator {
         })
     }
 
-    fn session(&mut self, session_at: u64, away: Option<u64>) -> Option<StepAction> {
+    fn session_action(&mut self, session_at: u64, away: Option<u64>) -> Option<StepAction> {
         if Some(session_at % self.nodes) == away {
             return None;
         }
@@ -235,10 +236,10 @@ impl PlanGenerator {
     }
 
     /// Adds a fault of a node or a link. At most one node is down or paused at a time.
-    fn fault(&mut self, rng: KeyedRng) {
+    fn add_fault(&mut self, rng: KeyedRng) {
         let node = rng.at(1).below(self.nodes);
         let other = name((node + 1 + rng.at(2).below(self.nodes - 1)) % self.nodes);
-        let span = Span::of_ms(rng.at(3).between(100, 3000));
+        let span = Span::from_ms(rng.at(3).between(100, 3000));
         let lasts = Some(span);
         match rng.at(0).below(9) {
             0 | 1 => {
@@ -247,7 +248,7 @@ impl PlanGenerator {
             }
             2 => self.push_on(node, Cut { to: other, lasts }.into()),
             3 => self.push_on(node, Clog { to: other, lasts }.into()),
-            4 => self.push_on(node, SlowDisk { by: Span::of_ms(rng.at(4).between(10, 200)), lasts }.into()),
+            4 => self.push_on(node, SlowDisk { by: Span::from_ms(rng.at(4).between(10, 200)), lasts }.into()),
             5 => self.push_step(NodeSelector::default(), Heal { yes: TrueFlag }.into()),
             6 => self.push_step(NodeSelector::default(), Wait { span }.into()),
             7 => self.take_down(node, Kill { yes: TrueFlag, lasts: None }.into(), Restart { yes: TrueFlag }.into()),
@@ -268,7 +269,7 @@ impl PlanGenerator {
     }
 }
 
-fn client(client: String, name: Option<String>) -> CreateClient {
+fn create_client(client: String, name: Option<String>) -> CreateClient {
     let audits = client == AUDITOR;
     CreateClient { client, auth: Auth::ClientSecretPost, name, audits, ..CreateClient::default() }
 }

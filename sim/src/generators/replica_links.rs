@@ -13,20 +13,20 @@ const SHARE_PERMILLE: u64 = 250;
 const ROTATION_PHASE_MS: u64 = 2_500;
 
 /// Generates a plan's replica link setting and the steps that concern the link.
-pub(super) fn link(plan: &Plan) -> (LinkSetting, Vec<Step>) {
-    let (chance, nodes) = (KeyedRng::of(plan.seed, RNG_STREAM), plan.nodes.len() as u64);
-    if !chance.permille(SHARE_PERMILLE) {
+pub(super) fn generate_link_steps(plan: &Plan) -> (LinkSetting, Vec<Step>) {
+    let (rng, nodes) = (KeyedRng::new(plan.seed, RNG_STREAM), plan.nodes.len() as u64);
+    if !rng.permille(SHARE_PERMILLE) {
         return (LinkSetting::None, Vec::new());
     }
-    let link = match chance.at(0).below(10) {
+    let link = match rng.at(0).below(10) {
         0 | 1 => LinkSetting::Off,
         2 | 3 => LinkSetting::Permissive,
         _ => LinkSetting::Required,
     };
-    let mut steps = secret_rotations(chance.at(1), nodes);
-    steps.extend((0..nodes).filter_map(|node| secret_loss(chance.at(2).at(node), node)));
-    steps.extend((0..chance.at(3).below(3)).map(|n| relay(chance.at(4).at(n), nodes)));
-    steps.extend((0..chance.at(5).below(5)).map(|n| intruder(chance.at(6).at(n), nodes)));
+    let mut steps = secret_rotations(rng.at(1), nodes);
+    steps.extend((0..nodes).filter_map(|node| secret_loss(rng.at(2).at(node), node)));
+    steps.extend((0..rng.at(3).below(3)).map(|n| relay_attack_step(rng.at(4).at(n), nodes)));
+    steps.extend((0..rng.at(5).below(5)).map(|n| intrusion_step(rng.at(6).at(n), nodes)));
     (link, steps)
 }
 
@@ -50,20 +50,20 @@ fn secret_rotations(chance: KeyedRng, nodes: u64) -> Vec<Step> {
 
 fn secret_loss(rng: KeyedRng, node: u64) -> Option<Step> {
     let what = if rng.at(0).permille(500) { LostSecret::Absent } else { LostSecret::Wrong };
-    let lose = LoseSecret { what, lasts: Some(Span::of_ms(rng.at(1).between(1_500, 5_000))) };
+    let lose = LoseSecret { what, lasts: Some(Span::from_ms(rng.at(1).between(1_500, 5_000))) };
     let at_ms = rng.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS);
     rng.at(3).permille(250).then(|| step(at_ms, node, lose.into()))
 }
 
-fn relay(rng: KeyedRng, nodes: u64) -> Step {
+fn relay_attack_step(rng: KeyedRng, nodes: u64) -> Step {
     let (on, to) = pick_pair(rng, nodes);
-    let lasts = Some(Span::of_ms(rng.at(2).between(1_000, 8_000)));
+    let lasts = Some(Span::from_ms(rng.at(2).between(1_000, 8_000)));
     // Half of the attackers come early, because most links open in the first two seconds.
     let until_ms = if rng.at(4).permille(500) { FIRST_STEP_MS } else { FAULT_PHASE_MS / 2 };
     step(rng.at(3).below(until_ms), on, Relay { to, lasts }.into())
 }
 
-fn intruder(rng: KeyedRng, nodes: u64) -> Step {
+fn intrusion_step(rng: KeyedRng, nodes: u64) -> Step {
     let (on, to) = pick_pair(rng, nodes);
     let intrude = Intrude { to, swapped: rng.at(2).permille(500) };
     step(rng.at(3).between(FIRST_STEP_MS, FAULT_PHASE_MS), on, intrude.into())

@@ -6,7 +6,8 @@ use crate::plan::action::*;
 use crate::plan::action::{App, ScriptUser, Task};
 use crate::plan::names::name;
 use crate::plan::{
-    Act, ClockError, ClockShift, CodePolicy, KeyedRng, NodeSelector, Plan, PlanItem, Span, Start, Step,
+    ClockError, ClockShift, CodePolicy, InitialMembership, KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem, Span,
+    Step,
 };
 
 const RNG_KEY: u64 = 18;
@@ -18,13 +19,13 @@ const HOUR_S: u64 = 3600;
 const BOOT_MS: u64 = 100;
 
 pub fn generate_scripted_http(seed: u64) -> Plan {
-    let rng = KeyedRng::of(seed, RNG_KEY);
+    let rng = KeyedRng::new(seed, RNG_KEY);
     let nodes = pick(rng.at(0), &[2, 2, 3]);
     // Half of the ledger's tasks are omitted (swarm testing), so that operations often touch the same data.
     let is_on = |task: Task| task.needs_http() || task == Task::Redeem || rng.at(1).at(task as u64).permille(500);
     let tasks = Task::ALL.iter().filter(|(task, _)| is_on(*task));
     let tasks: Vec<Task> = tasks.flat_map(|(task, weight)| std::iter::repeat_n(*task, *weight)).collect();
-    let apps = [2, 3].map(|purpose| pick(rng.at(purpose), &App::FOR_PEOPLE));
+    let apps = [2, 3].map(|purpose| pick(rng.at(purpose), &App::USER_FACING));
     let mut steps = Vec::new();
     for number in 1..=OPERATION_COUNT {
         let draw = rng.at(100 + number);
@@ -39,26 +40,26 @@ pub fn generate_scripted_http(seed: u64) -> Plan {
         steps.push(step(draw.at(5).below(nodes), Errand { task, person, app, variant: draw.at(6).below(100_000) }));
         if matches!(task, Task::RepeatImport | Task::UpgradeImportedSecret) {
             // These partition the nodes amid traffic. An interrupted round ends only with its timeout.
-            steps.push(step(0, Wait { span: Span::of_ms(6_000) }));
+            steps.push(step(0, Wait { span: Span::from_ms(6_000) }));
         }
     }
-    let clock = |node| (name(node), ClockError { offset: ClockShift(rng.at(4).at(node).around(40)), ppm: 0 });
+    let clock = |node| (name(node), ClockError { offset: ClockShift(rng.at(4).at(node).plus_or_minus(40)), ppm: 0 });
     let mut plan = Plan {
         story: format!("Model-checked operations over HTTP, generated from seed {seed}."),
         seed,
-        start: Start::Acquainted,
+        start: InitialMembership::Acquainted,
         clocks: (0..nodes).map(clock).collect(),
-        acts: steps.into_iter().map(|step| Act { line: 0, scene: None, what: PlanItem::Step(step) }).collect(),
-        ..Plan::of(nodes as usize)
+        acts: steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }).collect(),
+        ..Plan::with_nodes(nodes as usize)
     };
-    (plan.gossip.interval, plan.gossip.heartbeat) = (Some(Span::of_ms(100)), Some(Span::of_ms(1000)));
-    plan.tokens.jwks_max_age = Some(Span::of_ms(1000));
+    (plan.gossip.interval, plan.gossip.heartbeat) = (Some(Span::from_ms(100)), Some(Span::from_ms(1000)));
+    plan.tokens.jwks_max_age = Some(Span::from_ms(1000));
     plan.tokens.codes = pick(rng.at(5), &[CodePolicy::Eventual, CodePolicy::Eventual, CodePolicy::Strict]);
     plan
 }
 
 fn stop_all(seconds: u64) -> [Step; 2] {
-    let span = Span::of_ms(1000 * seconds);
+    let span = Span::from_ms(1000 * seconds);
     let kill = Step { on: NodeSelector::default(), ..step(0, Kill { yes: TrueFlag, lasts: Some(span) }) };
-    [kill, step(0, Wait { span: Span::of_ms(span.ms() + BOOT_MS) })]
+    [kill, step(0, Wait { span: Span::from_ms(span.ms() + BOOT_MS) })]
 }

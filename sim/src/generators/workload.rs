@@ -24,12 +24,12 @@ fn create_client(client: String, audits: bool) -> StepAction {
 }
 
 /// A request at a random time, on a random node.
-fn random_step(rng: KeyedRng, nodes: u64, verb: StepAction) -> Step {
-    step(rng.at(7).between(REQUESTS_FROM_MS, FAULT_PHASE_MS), rng.at(8).below(nodes), verb)
+fn random_step(rng: KeyedRng, nodes: u64, action: StepAction) -> Step {
+    step(rng.at(7).between(REQUESTS_FROM_MS, FAULT_PHASE_MS), rng.at(8).below(nodes), action)
 }
 
 /// Requests that involve clients, scopes, tokens, sessions and keys.
-pub(super) fn clients(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn client_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     let (clients, scopes) = (rng.at(1).between(2, 8), rng.at(2).between(1, 4));
     // The setup runs twice, on different nodes, because the first node may be down or not ready yet.
     let setup = (0..2).flat_map(|n| {
@@ -45,7 +45,7 @@ pub(super) fn clients(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         let draw = rng.at(1000 + n);
         let (client, token) = ("c*".to_owned(), "t*".to_owned());
         let numbered = |prefix: &str, count: u64| format!("{prefix}{}", draw.at(1).below(count));
-        let verb = match draw.at(5).below(100) {
+        let action = match draw.at(5).below(100) {
             0..=9 => create_client(numbered("c", clients), false),
             10..=13 => EditClient { client, name: Some(format!("version {n}")), scope: None }.into(),
             14..=17 => DeleteClient { client }.into(),
@@ -72,13 +72,13 @@ pub(super) fn clients(rng: KeyedRng, nodes: u64) -> Vec<Step> {
                 Introspect { token, by }.into()
             }
         };
-        random_step(draw, nodes, verb)
+        random_step(draw, nodes, action)
     };
     setup.chain((0..rng.at(0).between(54, 60)).map(request)).collect()
 }
 
 /// In a third of all plans, administrators add, change, disable and delete users, who sign in meanwhile.
-pub(super) fn users(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn user_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(333) {
         return Vec::new();
     }
@@ -90,7 +90,7 @@ pub(super) fn users(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         let user = if is_alice { USER } else { "eva|ivo" }.to_owned();
         let password = format!("password {}", u64::from(draw.at(1).permille(250)));
         let name = Some(format!("p{}", draw.at(2).below(3)));
-        let verb = match draw.at(3).below(10) {
+        let action = match draw.at(3).below(10) {
             0 | 1 => add([USER, "eva", "ivo"][draw.at(0).below(3) as usize], password).into(),
             2 => SetPassword { user, password }.into(),
             3 | 4 => DisableUser { user }.into(),
@@ -98,7 +98,7 @@ pub(super) fn users(rng: KeyedRng, nodes: u64) -> Vec<Step> {
             6 => DeleteUser { user }.into(),
             _ => Login { user, password: if is_alice { PASSWORD.into() } else { password }, name }.into(),
         };
-        random_step(draw, nodes, verb)
+        random_step(draw, nodes, action)
     };
     let first = step(FIRST_STEP_MS + SETUP_MS, rng.at(2).below(nodes), add("eva", "password 0".into()).into());
     std::iter::once(first).chain((0..rng.at(1).between(7, 15)).map(request)).collect()
@@ -106,20 +106,21 @@ pub(super) fn users(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 
 /// In a third of all plans, puts and removes objects of any plain collection. A new collection is therefore tested
 /// without steps of its own.
-pub(super) fn collections(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn collection_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(333) {
         return Vec::new();
     }
-    let any = CollectionInfo::plain().map(|(kind, _)| format!("{}/m*", kind.name)).collect::<Vec<_>>().join("|");
+    let any =
+        CollectionInfo::crud_collections().map(|(kind, _)| format!("{}/m*", kind.name)).collect::<Vec<_>>().join("|");
     let request = |n: u64| {
         let draw = rng.at(100 + n);
-        let (kind, plain) =
-            CollectionInfo::plain().nth(draw.at(0).below(CollectionInfo::plain().count() as u64) as usize)?;
-        let verb = match draw.at(2).below(3) {
+        let (kind, plain) = CollectionInfo::crud_collections()
+            .nth(draw.at(0).below(CollectionInfo::crud_collections().count() as u64) as usize)?;
+        let action = match draw.at(2).below(3) {
             0 => Remove { member: any.clone() }.into(),
             _ => Put { member: format!("{}/m{}", kind.name, draw.at(1).below(2)), fields: (plain.sample)(n) }.into(),
         };
-        Some(random_step(draw, nodes, verb))
+        Some(random_step(draw, nodes, action))
     };
     (0..rng.at(1).between(4, 10)).filter_map(request).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use symbolon_engine::search::{Outline, fingerprint};
+use symbolon_engine::search::{PlanOutline, fingerprint};
 
 use crate::checks::scans_frames;
 use crate::plan::action::ActionKind;
@@ -10,7 +10,7 @@ use crate::plan::{LinkSetting, NodeSelector, Plan, Step, StepAction};
 use crate::runner::actions::NameRef;
 
 /// A step is paired with this many earlier steps on the same object.
-const PAIRED: usize = 3;
+const PAIRING_WINDOW: usize = 3;
 /// A setting is paired with this many steps, so that it weighs as much as they do.
 const SETTING_WEIGHT: usize = 8;
 /// A step is paired with a fault on its node that began at most this long before.
@@ -19,8 +19,8 @@ const AFTER_FAULT_MS: u64 = 4_000;
 const LONG_WAIT_MS: u64 = 300_000;
 
 /// The features and the estimated cost of a plan.
-pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
-    let mut outline = Outline::new(cost_us(plan, is_turmoil));
+pub fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
+    let mut outline = PlanOutline::new(cost_us(plan, is_turmoil));
     let is_mixed = !plan.older.is_empty() || !plan.previous_release.is_empty();
     let cluster = (plan.nodes.len().min(3), is_mixed, plan.tokens.codes as u8);
     // The kinds of the earlier steps on each object.
@@ -28,7 +28,7 @@ pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
     // The kind and the time of the latest fault on each node.
     let mut faults: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     for step in plan.steps() {
-        let kind = kind(&step.verb);
+        let kind = action_key(&step.verb);
         if let (Some(at), NodeSelector::One(node)) = (step.at, &step.on) {
             let recent = faults.get(&fingerprint(node)).filter(|(_, at_ms)| at.ms() <= at_ms + AFTER_FAULT_MS);
             recent.into_iter().for_each(|(fault, _)| outline.add(("after", fault, kind)));
@@ -38,21 +38,21 @@ pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
         }
         outline.add(kind);
         outline.add((kind, cluster));
-        for object in objects(step) {
+        for object in object_keys(step) {
             let earlier = earlier.entry(object).or_default();
-            earlier.iter().rev().take(PAIRED).for_each(|before| outline.add((before, kind)));
+            earlier.iter().rev().take(PAIRING_WINDOW).for_each(|before| outline.add((before, kind)));
             earlier.retain(|before| *before != kind);
             earlier.push(kind);
         }
     }
-    for setting in settings(plan).into_iter().flatten() {
-        plan.steps().take(SETTING_WEIGHT).for_each(|step| outline.add((setting, kind(&step.verb))));
+    for setting in unusual_settings(plan).into_iter().flatten() {
+        plan.steps().take(SETTING_WEIGHT).for_each(|step| outline.add((setting, action_key(&step.verb))));
     }
     outline
 }
 
 /// The settings in which a plan differs from most others.
-fn settings(plan: &Plan) -> [Option<&'static str>; 10] {
+fn unusual_settings(plan: &Plan) -> [Option<&'static str>; 10] {
     [
         (plan.link != LinkSetting::None).then_some("a replica link"),
         scans_frames(plan).then_some("frames are scanned"),
@@ -68,8 +68,8 @@ fn settings(plan: &Plan) -> [Option<&'static str>; 10] {
 }
 
 /// The action of a step with its options, but without names, nodes and times.
-fn kind(verb: &StepAction) -> u64 {
-    let options = match verb {
+fn action_key(action: &StepAction) -> u64 {
+    let options = match action {
         StepAction::CreateClient(new) => {
             fingerprint((new.auth as u8, new.app, new.asks, new.hears, new.without_pkce))
         }
@@ -83,21 +83,21 @@ fn kind(verb: &StepAction) -> u64 {
         StepAction::Wait(wait) => u64::from(wait.span.ms().max(1).ilog10()),
         _ => 0,
     };
-    fingerprint((verb.key(), options))
+    fingerprint((action.key(), options))
 }
 
 /// The objects on which a step acts. All faults act on one object, and so do all operations and waits.
-fn objects(step: &Step) -> Vec<u64> {
+fn object_keys(step: &Step) -> Vec<u64> {
     let user = match &step.verb {
         StepAction::Errand(_) | StepAction::Wait(_) | StepAction::SetClusterKey(_) => return vec![0],
-        verb if verb.kind() != ActionKind::Request => return vec![1],
-        StepAction::Login(verb) => Some(&verb.user),
-        StepAction::AddUser(verb) => Some(&verb.user),
-        StepAction::SetPassword(verb) => Some(&verb.user),
-        StepAction::DisableUser(verb) => Some(&verb.user),
-        StepAction::EnableUser(verb) => Some(&verb.user),
-        StepAction::DeleteUser(verb) => Some(&verb.user),
-        StepAction::EndSessions(verb) => Some(&verb.user),
+        action if action.kind() != ActionKind::Request => return vec![1],
+        StepAction::Login(action) => Some(&action.user),
+        StepAction::AddUser(action) => Some(&action.user),
+        StepAction::SetPassword(action) => Some(&action.user),
+        StepAction::DisableUser(action) => Some(&action.user),
+        StepAction::EnableUser(action) => Some(&action.user),
+        StepAction::DeleteUser(action) => Some(&action.user),
+        StepAction::EndSessions(action) => Some(&action.user),
         _ => None,
     };
     let named = step.verb.describe().action().names.into_iter().filter_map(|name| match name {

@@ -19,18 +19,18 @@ const RESTARTED_MS: u64 = 1_000;
 
 /// A check that never fails. Its clones record into the same exploration.
 #[derive(Clone)]
-pub struct Probe(Rc<RefCell<State>>);
+pub struct CoverageProbe(Rc<RefCell<ProbeState>>);
 
-struct State {
+struct ProbeState {
     exploration: Exploration,
-    nodes: Vec<Node>,
+    nodes: Vec<NodeCondition>,
     /// Whether the plan is a sequence of operations. Its only moments are the responses that end them, because its
     /// steps have no times, and no fault may interrupt them.
     has_operations: bool,
 }
 
 #[derive(Clone, Default)]
-struct Node {
+struct NodeCondition {
     is_down: bool,
     is_ready: bool,
     is_caught_up: bool,
@@ -39,10 +39,14 @@ struct Node {
     last_event: u64,
 }
 
-impl Probe {
-    pub fn new(plan: &Plan) -> Probe {
-        let (nodes, has_operations) = (vec![Node::default(); plan.nodes.len()], plan.has_errands());
-        Probe(Rc::new(RefCell::new(State { exploration: Exploration::default(), nodes, has_operations })))
+impl CoverageProbe {
+    pub fn new(plan: &Plan) -> CoverageProbe {
+        let (nodes, has_operations) = (vec![NodeCondition::default(); plan.nodes.len()], plan.has_scripts());
+        CoverageProbe(Rc::new(RefCell::new(ProbeState {
+            exploration: Exploration::default(),
+            nodes,
+            has_operations,
+        })))
     }
 
     /// Returns everything that was recorded, with the verdict of the run.
@@ -53,17 +57,17 @@ impl Probe {
     }
 }
 
-impl State {
-    fn event(&mut self, Moment { at_ms, node, plan }: Moment<'_>, event: u64) {
+impl ProbeState {
+    fn record_event(&mut self, Moment { at_ms, node, plan }: Moment<'_>, event: u64) {
         let is_peer_down = self.nodes.iter().enumerate().any(|(peer, state)| peer != node && state.is_down);
         let state = &mut self.nodes[node];
         let has_restarted = state.restarted_ms.is_some_and(|since_ms| at_ms < since_ms + RESTARTED_MS);
         let condition = (state.is_ready, state.is_caught_up, has_restarted, is_peer_down, plan.is_current(node));
-        self.exploration.reach((0, event, condition), at_ms);
-        self.exploration.reach((1, event, std::mem::replace(&mut state.last_event, event)), at_ms);
+        self.exploration.record_point((0, event, condition), at_ms);
+        self.exploration.record_point((1, event, std::mem::replace(&mut state.last_event, event)), at_ms);
     }
 
-    fn publish(&mut self, node: usize, view: &View) {
+    fn on_publish(&mut self, node: usize, view: &View) {
         let state = &mut self.nodes[node];
         (state.is_ready, state.is_caught_up) = (view.readiness.is_ready(), view.is_caught_up);
     }
@@ -74,7 +78,7 @@ impl State {
     }
 }
 
-impl Check for Probe {
+impl Check for CoverageProbe {
     fn watches(&self) -> KindSet {
         let process = KindSet::BOOTED | KindSet::ENDED | KindSet::RECOVERY | KindSet::PUBLISHED | KindSet::NOTED;
         process | KindSet::WROTE | KindSet::LANDED | KindSet::SENT | KindSet::JUDGED | KindSet::TOLD
@@ -87,24 +91,24 @@ impl Check for Probe {
                 let begins = matches!(observation, Observation::Wrote(_));
                 state.nodes[node].is_writing = begins;
                 if begins && state.is_fault_phase(moment) {
-                    state.exploration.wrote(node, at_ms);
+                    state.exploration.record_write(node, at_ms);
                 }
                 return Ok(());
             }
             Observation::Sent(_) => {
                 if state.is_fault_phase(moment) {
-                    state.exploration.sent(node, at_ms);
+                    state.exploration.record_send(node, at_ms);
                 }
                 return Ok(());
             }
             Observation::Published { after, .. } => {
-                state.publish(node, after);
+                state.on_publish(node, after);
                 return Ok(());
             }
             Observation::Booted { view, disk } => {
                 state.nodes[node].restarted_ms = state.nodes[node].is_down.then_some(at_ms);
                 state.nodes[node].is_down = false;
-                state.publish(node, view);
+                state.on_publish(node, view);
                 *disk as u64
             }
             Observation::Ended => {
@@ -113,30 +117,30 @@ impl Check for Probe {
             }
             Observation::Recovery(step) => *step as u64,
             Observation::Judged { active, .. } => u64::from(*active),
-            Observation::Noted(fact) => fingerprint((discriminant(*fact), detail_of(fact))),
+            Observation::Noted(fact) => fingerprint((discriminant(*fact), event_detail_key(fact))),
             _ => 0,
         };
-        state.event(moment, fingerprint((discriminant(observation), detail)));
+        state.record_event(moment, fingerprint((discriminant(observation), detail)));
         Ok(())
     }
 
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         let state = &mut *self.0.borrow_mut();
         if matches!(last.heard, CallResult::Errand(_)) {
-            state.exploration.sent(moment.node, moment.at_ms);
+            state.exploration.record_send(moment.node, moment.at_ms);
         }
-        state.event(moment, fingerprint(("accepted", discriminant(&last.call), discriminant(&last.heard))));
+        state.record_event(moment, fingerprint(("accepted", discriminant(&last.call), discriminant(&last.heard))));
         Ok(())
     }
 
     fn rejected(&mut self, moment: Moment<'_>, call: &Call, _: &str) -> Result<()> {
-        self.0.borrow_mut().event(moment, fingerprint(("rejected", discriminant(call))));
+        self.0.borrow_mut().record_event(moment, fingerprint(("rejected", discriminant(call))));
         Ok(())
     }
 }
 
 /// The fields of a fact that have few possible values.
-fn detail_of(fact: &Fact) -> u64 {
+fn event_detail_key(fact: &Fact) -> u64 {
     match fact {
         Fact::Changed { request: name, .. }
         | Fact::KeyStage { stage: name, .. }

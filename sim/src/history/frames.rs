@@ -24,7 +24,7 @@ pub(super) enum ItemId {
 
 impl ItemId {
     /// This item and those that it includes: a cutoff supersedes the earlier ones of the same replica.
-    pub(super) fn covered(self) -> RangeInclusive<ItemId> {
+    pub(super) fn covered_range(self) -> RangeInclusive<ItemId> {
         match self {
             ItemId::Entry(id, Some(dot)) => ItemId::Entry(id, Some(Dot { seq: 0, ..dot }))..=self,
             _ => self..=self,
@@ -67,7 +67,7 @@ impl FrameDecoder {
     }
 
     /// From now on the node uses the keys of the node `of`.
-    pub(super) fn impersonates(&mut self, node: usize, of: usize) {
+    pub(super) fn use_keys_of(&mut self, node: usize, of: usize) {
         self.keys[node] = self.keys[of].clone();
     }
 
@@ -112,8 +112,9 @@ fn summarize_message(message: &Message) -> (MessageSummary, Vec<ItemId>) {
         None => ("heartbeat", if records > 0 { MessagePurpose::Question } else { MessagePurpose::Beat }),
     };
     let summary = summarize(what, purpose, [cells, arrivals, records]);
-    let ops = message.part.iter().flat_map(ops).map(ItemId::Op);
-    let entries = message.arrivals.iter().flat_map(|entry| entries(EntryId::new(entry.kind, entry.id), &entry.value));
+    let ops = message.part.iter().flat_map(op_dots).map(ItemId::Op);
+    let entries =
+        message.arrivals.iter().flat_map(|entry| entry_items(EntryId::new(entry.kind, entry.id), &entry.value));
     let records = message.records.iter().filter_map(|(raw, signature)| {
         let record = record::decode(raw, *signature).ok()?;
         Some(ItemId::Record(record.node, record.version))
@@ -121,12 +122,12 @@ fn summarize_message(message: &Message) -> (MessageSummary, Vec<ItemId>) {
     (summary, ops.chain(entries).chain(records).collect())
 }
 
-fn ops(part: &DeltaPart) -> impl Iterator<Item = Dot> + '_ {
+fn op_dots(part: &DeltaPart) -> impl Iterator<Item = Dot> + '_ {
     part.cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.dot)
 }
 
 /// The items in an expiring entry. Each dot in a cutoff is an item of its own, since another node may have written it.
-pub(super) fn entries(id: EntryId, value: &EntryValue) -> Vec<ItemId> {
+pub(super) fn entry_items(id: EntryId, value: &EntryValue) -> Vec<ItemId> {
     match id.kind {
         EntryKind::CUTOFF => {
             let names = CutoffVector::read(value).unwrap_or_default();

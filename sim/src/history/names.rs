@@ -10,6 +10,8 @@ use symbolon_core::state::{
 
 use super::Index;
 
+use crate::model::names::describe_cell;
+
 /// The name of something in the plan, such as `client shop`, `token t1` or `key k1 of n2`.
 pub type Subject = String;
 
@@ -24,7 +26,13 @@ pub(crate) fn differing_cell(one: &View, other: &View) -> Option<String> {
         let mut ops = views.iter().filter_map(|view| view.cells.get(*key)).flat_map(|cell| cell.ops());
         ops.any(|op| views.iter().any(|view| !view.cells.vector().knows(op.dot)))
     };
-    one.cells.iter().chain(other.cells.iter()).map(|(key, _)| key).filter(differs).min_by_key(is_lagging).map(cell)
+    one.cells
+        .iter()
+        .chain(other.cells.iter())
+        .map(|(key, _)| key)
+        .filter(differs)
+        .min_by_key(is_lagging)
+        .map(describe_cell)
 }
 
 /// The positions at which a text contains a phrase, other than as part of a longer word.
@@ -35,7 +43,7 @@ fn occurrences(text: &str, phrase: &str) -> Vec<usize> {
 }
 
 /// The user whom a cell belongs to, if there is one.
-pub fn user(key: &CellId) -> Option<&str> {
+pub fn cell_owner(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         UsersFileMarker::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
@@ -50,7 +58,7 @@ pub fn user(key: &CellId) -> Option<&str> {
     }
 }
 
-pub fn stage(stage: KeyStage) -> &'static str {
+pub fn stage_name(stage: KeyStage) -> &'static str {
     match stage {
         KeyStage::Upcoming => "upcoming",
         KeyStage::Active => "active",
@@ -83,7 +91,7 @@ pub struct NameTable {
 
 impl NameTable {
     /// The index of a subject, which is added if it is new.
-    pub fn subject(&mut self, name: &str) -> Index {
+    pub fn intern_subject(&mut self, name: &str) -> Index {
         if let Some(index) = self.indices.get(name) {
             return *index;
         }
@@ -99,12 +107,12 @@ impl NameTable {
     }
 
     /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.
-    pub fn replace(&mut self, text: &str, by: &str) {
+    pub fn add_replacement(&mut self, text: &str, by: &str) {
         self.texts.insert(0, (text.to_owned(), by.to_owned()));
     }
 
     /// From now on `text` is replaced by `by`, the description of this item.
-    pub fn item(&mut self, text: String, item: Index, by: String) {
+    pub fn add_item_replacement(&mut self, text: String, item: Index, by: String) {
         self.items.insert(text, (item, by));
     }
 
@@ -131,7 +139,7 @@ impl NameTable {
 
     /// Gives a random id a name. If another id has that name, a number is added to it.
     pub fn bind(&mut self, id: &str, name: &str) -> Index {
-        if let Some(index) = self.known(id) {
+        if let Some(index) = self.lookup_id(id) {
             return index;
         }
         let is_taken =
@@ -141,21 +149,21 @@ impl NameTable {
             count += 1;
             unique = format!("{name}#{count}");
         }
-        let index = self.subject(&unique);
+        let index = self.intern_subject(&unique);
         self.ids.insert(id.to_owned(), index);
         index
     }
 
     /// The subject of a random id. An unknown id gets a name that consists of its kind and a number.
-    pub fn of(&mut self, kind: &str, id: &str) -> Index {
-        self.known(id).unwrap_or_else(|| {
+    pub fn intern_id(&mut self, kind: &str, id: &str) -> Index {
+        self.lookup_id(id).unwrap_or_else(|| {
             let count = self.subjects.iter().filter(|name| name.starts_with(kind)).count() + 1;
             self.bind(id, &format!("{kind} {count}"))
         })
     }
 
     /// The subject of a random id, if it has one.
-    pub fn known(&self, id: &str) -> Option<Index> {
+    pub fn lookup_id(&self, id: &str) -> Option<Index> {
         self.ids.get(id).copied()
     }
 
@@ -188,6 +196,6 @@ impl NameTable {
 
 // Released names.
 #[doc(hidden)]
-pub use self::NameTable as Glossary;
+pub use self::{NameTable as Glossary, cell_owner as user, stage_name as stage};
 #[doc(hidden)]
-pub use crate::model::names::cell;
+pub use crate::model::names::describe_cell as cell;

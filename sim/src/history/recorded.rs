@@ -19,17 +19,21 @@ pub use scenario::Scenario;
 use super::History;
 
 /// One line of text for each node but the first, which states how far its clock was from the first node's.
-pub fn clocks(recordings: &[Recording]) -> Vec<String> {
-    Incident::of(recordings).clocks()
+pub fn describe_clock_offsets(recordings: &[Recording]) -> Vec<String> {
+    Incident::from_recordings(recordings).describe_clock_offsets()
 }
 
 /// The history of the last `last_ms` milliseconds, by the clock of the first node.
 pub fn history(recordings: &[Recording], last_ms: u64) -> History {
-    Incident::of(recordings).history(Window { last_ms: Some(last_ms), ..Window::default() })
+    Incident::from_recordings(recordings).history(Window { last_ms: Some(last_ms), ..Window::default() })
 }
 
 /// A Unix time in milliseconds as a date and a time of day in UTC, such as `2026-03-01 16:40:06`.
-fn utc(at_ms: i64) -> String {
+fn format_utc(at_ms: i64) -> String {
     let time = OffsetDateTime::from_unix_timestamp(at_ms / 1000).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     format!("{} {:02}:{:02}:{:02}", time.date(), time.hour(), time.minute(), time.second())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::describe_clock_offsets as clocks;

@@ -74,8 +74,8 @@ impl Recorder {
     pub fn new(nodes: Vec<String>, ids: Vec<NodeId>, decoder: Option<FrameDecoder>) -> Recorder {
         let mut names = NameTable::default();
         for (id, name) in ids.iter().zip(&nodes) {
-            names.replace(&format!("NodeId({id})"), name);
-            names.replace(&id.to_string(), name);
+            names.add_replacement(&format!("NodeId({id})"), name);
+            names.add_replacement(&id.to_string(), name);
         }
         Recorder {
             writer: HistoryWriter::new(nodes),
@@ -95,7 +95,7 @@ impl Recorder {
     }
 
     /// Sets the true time of the next event. Events are no longer attributed to the previous step or message.
-    pub fn at(&mut self, now_ms: u64) {
+    pub fn set_time(&mut self, now_ms: u64) {
         self.writer.now_ms = now_ms;
         self.step = None;
         self.arriving = None;
@@ -119,8 +119,8 @@ impl Recorder {
     }
 
     /// The name of a random id, if it has one.
-    pub fn known(&self, id: &str) -> Option<Subject> {
-        self.names.known(id).map(|index| self.names.name(index).to_owned())
+    pub fn lookup_name(&self, id: &str) -> Option<Subject> {
+        self.names.lookup_id(id).map(|index| self.names.name(index).to_owned())
     }
 
     /// Replaces the ids in a text by names.
@@ -128,51 +128,51 @@ impl Recorder {
         self.names.translate(text).0
     }
 
-    pub fn entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
-        self.writer.entry(node, kind, Vec::new());
+    pub fn add_entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
+        self.writer.record(node, kind, Vec::new());
     }
 
     /// Records a step of the plan, and its subjects. Writes are attributed to this step until something else happens.
-    pub(crate) fn begin_step(&mut self, node: Option<usize>, verb: &StepAction, title: String, about: &[String]) {
-        let about = about.iter().map(|name| self.names.subject(name)).collect();
-        let (fault, asked) = (verb.is_fault(), verb.can_be_refused());
+    pub(crate) fn begin_step(&mut self, node: Option<usize>, action: &StepAction, title: String, about: &[String]) {
+        let about = about.iter().map(|name| self.names.intern_subject(name)).collect();
+        let (fault, asked) = (action.is_fault(), action.can_be_refused());
         self.step = asked.then_some(self.writer.history.entries.len());
         self.last_request = self.step.or(self.last_request);
         // An operation can make several writes and still be refused, so only its result gets its title.
-        self.step.take_if(|_| matches!(verb, StepAction::Perform(_)));
+        self.step.take_if(|_| matches!(action, StepAction::Perform(_)));
         if let (Some(node), Some(step)) = (node, self.step) {
             self.nodes[node].recent_step = Some((step, self.writer.now_ms + self.attribution_ms));
         }
-        self.writer.entry(node, HistoryEvent::Step { title, fault, asked }, about);
+        self.writer.record(node, HistoryEvent::Step { title, fault, asked }, about);
     }
 
     /// The last step that sent a request or a command to a node.
-    pub fn last_asked(&self) -> Option<Index> {
+    pub fn last_requested(&self) -> Option<Index> {
         self.last_request
     }
 
-    /// Marks that the answer to this step has arrived. Results that are recorded now belong to the step.
-    pub fn resume(&mut self, step: Option<Index>) {
+    /// Marks that the response to this step has arrived. Results that are recorded now belong to the step.
+    pub fn resume_step(&mut self, step: Option<Index>) {
         self.step = step;
     }
 
     /// Records that the current step succeeded, unless its result already has an entry.
-    pub fn succeeded(&mut self, node: usize) {
+    pub fn record_success(&mut self, node: usize) {
         let Some(step) = self.step else { return };
         let is_result = |entry: &Entry| match &entry.kind {
             HistoryEvent::Changed { step: of, .. } | HistoryEvent::Answer { step: of, .. } => *of == Some(step),
             _ => false,
         };
         let is_recorded = self.writer.history.entries.iter().skip(step).any(is_result);
-        if let Some(what) = self.title(step).filter(|_| !is_recorded).map(str::to_owned) {
-            self.writer.entry(Some(node), HistoryEvent::Answer { what, step: Some(step) }, Vec::new());
+        if let Some(what) = self.step_title(step).filter(|_| !is_recorded).map(str::to_owned) {
+            self.writer.record(Some(node), HistoryEvent::Answer { what, step: Some(step) }, Vec::new());
         }
     }
 
     /// Records the result of a step, and its subjects.
-    pub fn answer(&mut self, node: usize, what: String, about: &[String]) {
-        let about = about.iter().map(|name| self.names.subject(name)).collect();
-        self.writer.entry(
+    pub fn record_result(&mut self, node: usize, what: String, about: &[String]) {
+        let about = about.iter().map(|name| self.names.intern_subject(name)).collect();
+        self.writer.record(
             Some(node),
             HistoryEvent::Answer { what, step: self.step.or(self.recent_step(node)) },
             about,
@@ -180,7 +180,7 @@ impl Recorder {
     }
 
     /// Records that a process started, and the view that it read from its disk.
-    pub fn up(&mut self, node: usize, view: &Arc<View>, kept: bool) {
+    pub fn record_start(&mut self, node: usize, view: &Arc<View>, kept: bool) {
         let identity = &view.identity;
         let id = ReplicaId { node: identity.node, incarnation: identity.incarnation };
         self.nodes[node].incarnations += 1;
@@ -188,21 +188,21 @@ impl Recorder {
             1 => self.writer.history.node(node).to_owned(),
             incarnation => format!("{}/incarnation {incarnation}", self.writer.history.node(node)),
         };
-        self.names.replace(&id.to_string(), &name);
+        self.names.add_replacement(&id.to_string(), &name);
         self.nodes[node].has_written = false;
         self.inspect_start(node, id);
         self.record_lost_items(node, view);
         self.nodes[node].view = None;
         self.nodes[node].delivered_by.clear();
-        self.published(node, view);
+        self.record_view(node, view);
         self.nodes[node].fresh.clear();
-        self.entry(Some(node), HistoryEvent::Up { kept });
+        self.add_entry(Some(node), HistoryEvent::Up { kept });
     }
 
     /// Records that a node has the identity of another one from now on.
-    pub fn impersonates(&mut self, node: usize, id: NodeId) {
+    pub fn record_impersonation(&mut self, node: usize, id: NodeId) {
         if let (Some(decoder), Some(of)) = (&mut self.decoder, self.ids.iter().position(|known| *known == id)) {
-            decoder.impersonates(node, of);
+            decoder.use_keys_of(node, of);
         }
         self.ids[node] = id;
     }
@@ -212,10 +212,10 @@ impl Recorder {
     }
 
     /// Records that a process ended. Nothing is recorded if the node was down already.
-    pub fn down(&mut self, node: usize) {
+    pub fn record_stop(&mut self, node: usize) {
         self.inspect_end(node);
         if self.writer.set_state(node, None) {
-            self.entry(Some(node), HistoryEvent::Down);
+            self.add_entry(Some(node), HistoryEvent::Down);
         }
     }
 
@@ -227,7 +227,7 @@ impl Recorder {
         }
     }
 
-    pub fn sent(&mut self, from: usize, to: usize, frame: &[u8], answers: Option<Index>) -> Index {
+    pub fn record_send(&mut self, from: usize, to: usize, frame: &[u8], in_reply_to: Option<Index>) -> Index {
         let opened = self.decoder.as_ref().map(|decoder| decoder.open(from, to, frame));
         let unopened = || {
             (
@@ -236,19 +236,19 @@ impl Recorder {
             )
         };
         let (mut carried, item_ids) = opened.unwrap_or_else(unopened);
-        carried.items = item_ids.iter().flat_map(|one| self.items_in(*one)).collect();
+        carried.items = item_ids.iter().flat_map(|one| self.covered_items(*one)).collect();
         carried.items.sort_unstable();
         carried.items.dedup();
-        self.writer.sent((from, to), carried, answers)
+        self.writer.record_send((from, to), carried, in_reply_to)
     }
 
     /// Records that a message is sent once more, perhaps to another node.
-    pub fn duplicate(&mut self, message: Index, to: usize) -> Index {
-        self.writer.duplicate(message, to)
+    pub fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
+        self.writer.record_duplicate(message, to)
     }
 
     /// Records that a byte of a message was altered.
-    pub fn corrupt(&mut self, message: Index) {
+    pub fn record_corruption(&mut self, message: Index) {
         self.set_corrupt(message, true);
     }
 
@@ -265,7 +265,7 @@ impl Recorder {
     }
 
     /// Records that the receiver rejected a message. This has no effect unless the message has arrived.
-    pub fn refuse(&mut self, message: Index, reason: &'static str) {
+    pub fn record_rejection(&mut self, message: Index, reason: &'static str) {
         if let Some(message) = self.writer.history.messages.get_mut(message)
             && let DeliveryOutcome::Arrived { at_ms, after } = message.fate
         {
@@ -281,17 +281,17 @@ impl Recorder {
             is_sender && matches!(message.fate, DeliveryOutcome::Arrived { .. })
         };
         if let Some(message) = arrived.iter().rfind(|message| self.message(**message).is_some_and(qualifies)) {
-            self.refuse(*message, reason);
+            self.record_rejection(*message, reason);
         }
     }
 
-    pub fn lost(&mut self, message: Index, loss: LossReason) {
-        self.writer.lost(message, loss);
+    pub fn record_loss(&mut self, message: Index, loss: LossReason) {
+        self.writer.record_loss(message, loss);
     }
 
-    /// Records that a message is delivered. It causes what happens until the next call of [`Recorder::at`].
-    pub fn arrived(&mut self, message: Index) {
-        self.writer.arrived(message);
+    /// Records that a message is delivered. It causes what happens until the next call of [`Recorder::set_time`].
+    pub fn record_arrival(&mut self, message: Index) {
+        self.writer.record_arrival(message);
         let Some(arrived) = self.writer.history.messages.get(message) else { return };
         self.arriving = Some(message);
         for item in arrived.carried.items.iter().filter(|_| !arrived.corrupt) {
@@ -301,14 +301,14 @@ impl Recorder {
         }
     }
 
-    /// Records that links are cut, each in one direction. Returns the number of the cut, for [`Recorder::healed`].
-    pub fn cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
-        self.writer.cut(node, links)
+    /// Records that links are cut, each in one direction. Returns the number of the cut, for [`Recorder::record_heal`].
+    pub fn record_cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
+        self.writer.record_cut(node, links)
     }
 
     /// Records that a cut ends. `None` ends all cuts.
-    pub fn healed(&mut self, cut: Option<u64>) {
-        self.entry(None, HistoryEvent::Mended { cut });
+    pub fn record_heal(&mut self, cut: Option<u64>) {
+        self.add_entry(None, HistoryEvent::Mended { cut });
     }
 
     /// Records that the last request or command to a node failed, after the caller had waited for it.
@@ -318,7 +318,7 @@ impl Recorder {
     }
 
     /// Records that the step which has just begun was not attempted.
-    pub fn skipped(&mut self, why: &str) {
+    pub fn record_skip(&mut self, why: &str) {
         self.step =
             self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
         self.no_effect(&format!("{}{why}", skipped::PREFIX));
@@ -335,12 +335,12 @@ impl Recorder {
             return;
         }
         let (node, about) = (entry.node, entry.about.clone());
-        let what = self.title(step).unwrap_or_default().to_owned();
+        let what = self.step_title(step).unwrap_or_default().to_owned();
         let why = self.translate(why);
-        self.writer.entry(node, HistoryEvent::Vain { what, why, step }, about);
+        self.writer.record(node, HistoryEvent::Vain { what, why, step }, about);
     }
 
-    fn title(&self, step: Index) -> Option<&str> {
+    fn step_title(&self, step: Index) -> Option<&str> {
         match &self.writer.history.entries.get(step)?.kind {
             HistoryEvent::Step { title, .. } => Some(title),
             _ => None,
@@ -348,13 +348,13 @@ impl Recorder {
     }
 
     /// Records how far a clock is from the true time.
-    pub fn clock(&mut self, node: usize, offset_ms: i64, jumped: bool) {
-        self.entry(Some(node), HistoryEvent::Clock { offset_ms, jumped });
+    pub fn record_clock(&mut self, node: usize, offset_ms: i64, jumped: bool) {
+        self.add_entry(Some(node), HistoryEvent::Clock { offset_ms, jumped });
     }
 
     /// Records what a node writes to its disk. Ops, revocations and records that are new in these rows were made by
     /// that node.
-    pub fn wrote(&mut self, node: usize, rows: &[Row]) {
+    pub fn record_write(&mut self, node: usize, rows: &[Row]) {
         self.step = self.step.or(self.recent_step(node));
         items::record_write(self, node, rows);
         self.inspect_write(node, rows);
@@ -362,7 +362,7 @@ impl Recorder {
     }
 
     /// Records the failure that ended the run.
-    pub fn failed(&mut self, failure: &Failure) {
+    pub fn record_failure(&mut self, failure: &Failure) {
         self.writer.now_ms = failure.at_ms;
         let (what, items) = self.names.name_items(&failure.what);
         let (what, mut about) = self.names.translate(&what);
@@ -375,7 +375,7 @@ impl Recorder {
         if about.is_empty() {
             self.writer.history.failed = self.partly_replicated();
         }
-        self.writer.entry(failure.node, HistoryEvent::Failed { check: failure.check, what }, about);
+        self.writer.record(failure.node, HistoryEvent::Failed { check: failure.check, what }, about);
     }
 
     /// The subjects of the last step that was not a fault, if that step happened at the current time.
@@ -398,7 +398,7 @@ impl Recorder {
     fn partly_replicated(&self) -> Vec<Index> {
         let here = self.writer.history.entries.len();
         let up: Vec<usize> = (0..self.ids.len()).filter(|node| self.is_up(*node)).collect();
-        let holders = |item: &ReplicatedItem| up.iter().filter(|node| item.is_held(**node, here)).count();
+        let holders = |item: &ReplicatedItem| up.iter().filter(|node| item.is_stored_on(**node, here)).count();
         let partly = |item: &ReplicatedItem| !item.is_record && (1..up.len()).contains(&holders(item));
         (0..self.writer.history.items.len()).filter(|index| partly(&self.writer.history.items[*index])).collect()
     }
@@ -410,17 +410,18 @@ impl Recorder {
     }
 
     /// The accepted messages that carried an item to a node: the latest of each sender, in order of arrival.
-    fn carriers(&self, node: usize, item: Index) -> impl Iterator<Item = Index> + '_ {
+    fn carrying_messages(&self, node: usize, item: Index) -> impl Iterator<Item = Index> + '_ {
         let messages = self.nodes[node].delivered_by.get(&item).into_iter().flatten().copied();
         messages
             .filter(|message| !matches!(self.writer.history.messages[*message].fate, DeliveryOutcome::Refused { .. }))
     }
 
     /// Attributes a node's new items to the messages of the peer whose data it has merged.
-    fn attribute(&mut self, node: usize, from: usize, channel: u8) {
+    fn attribute_items(&mut self, node: usize, from: usize, channel: u8) {
         for index in std::mem::take(&mut self.nodes[node].unattributed) {
-            let message =
-                self.carriers(node, index).find(|message| self.writer.history.messages[*message].from == from);
+            let message = self
+                .carrying_messages(node, index)
+                .find(|message| self.writer.history.messages[*message].from == from);
             let item = &mut self.writer.history.items[index];
             let is_merged = message.is_some() && item.way == channel && item.author != node && !item.is_record;
             match item.spread.iter_mut().rfind(|event| event.node == node) {
@@ -432,7 +433,7 @@ impl Recorder {
 
     fn record_item_event(&mut self, node: usize, item: Index, held: bool) {
         let (at_ms, after) = (self.writer.now_ms, self.writer.history.entries.len());
-        let message = self.carriers(node, item).next().filter(|_| held);
+        let message = self.carrying_messages(node, item).next().filter(|_| held);
         if let Some(item) = self.writer.history.items.get_mut(item) {
             // A record is applied on arrival. Other items get their message when the node reports the merge.
             let message = message.filter(|_| item.is_record && item.author != node);

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 use super::LatencyRow;
 
 const WIDTH: f64 = 860.0;
-const PANEL: f64 = 300.0;
-const LEFT: f64 = 60.0;
-const RIGHT: f64 = 130.0;
-const TOP: f64 = 48.0;
-const BOTTOM: f64 = 44.0;
+const PANEL_HEIGHT: f64 = 300.0;
+const MARGIN_LEFT: f64 = 60.0;
+const MARGIN_RIGHT: f64 = 130.0;
+const MARGIN_TOP: f64 = 48.0;
+const MARGIN_BOTTOM: f64 = 44.0;
 /// One colour for each cluster size.
 const COLOURS: [&str; 6] = ["#2563eb", "#059669", "#d97706", "#dc2626", "#7c3aed", "#0891b2"];
 
@@ -19,7 +19,7 @@ pub(super) fn draw(rows: &[LatencyRow]) -> String {
         ("change", "Time until a change is visible on every node"),
         ("revocation", "Time until every node rejects a revoked token"),
     ];
-    let height = PANEL * panels.len() as f64;
+    let height = PANEL_HEIGHT * panels.len() as f64;
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" font-family=\"system-ui, sans-serif\" \
          font-size=\"12\">\n<rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n"
@@ -27,7 +27,7 @@ pub(super) fn draw(rows: &[LatencyRow]) -> String {
     for (at, (what, title)) in panels.into_iter().enumerate() {
         let rows: Vec<&LatencyRow> = rows.iter().filter(|row| row.what == what).collect();
         // Writing to a string cannot fail.
-        let _ = panel(&mut svg, at as f64 * PANEL, title, &rows);
+        let _ = draw_panel(&mut svg, at as f64 * PANEL_HEIGHT, title, &rows);
     }
     svg.push_str("</svg>\n");
     svg
@@ -41,18 +41,22 @@ struct Scale {
 
 impl Scale {
     fn x(&self, ms: f64) -> f64 {
-        LEFT + (WIDTH - LEFT - RIGHT) * (ms.max(1.0).log10() / self.decades).clamp(0.0, 1.0)
+        MARGIN_LEFT + (WIDTH - MARGIN_LEFT - MARGIN_RIGHT) * (ms.max(1.0).log10() / self.decades).clamp(0.0, 1.0)
     }
 
     fn y(&self, share: f64) -> f64 {
-        self.top + TOP + (PANEL - TOP - BOTTOM) * (1.0 - share)
+        self.top + MARGIN_TOP + (PANEL_HEIGHT - MARGIN_TOP - MARGIN_BOTTOM) * (1.0 - share)
     }
 }
 
-fn panel(svg: &mut String, top: f64, title: &str, rows: &[&LatencyRow]) -> std::fmt::Result {
+fn draw_panel(svg: &mut String, top: f64, title: &str, rows: &[&LatencyRow]) -> std::fmt::Result {
     let max_ms = rows.iter().map(|row| row.max_ms).max().unwrap_or(1);
     let scale = Scale { top, decades: (max_ms as f64).log10().ceil().max(1.0) };
-    writeln!(svg, "<text x=\"{LEFT}\" y=\"{}\" font-size=\"15\" font-weight=\"600\">{title}</text>", top + 26.0)?;
+    writeln!(
+        svg,
+        "<text x=\"{MARGIN_LEFT}\" y=\"{}\" font-size=\"15\" font-weight=\"600\">{title}</text>",
+        top + 26.0
+    )?;
     for decade in 0..=scale.decades as u32 {
         let ms = 10f64.powi(decade as i32);
         let (x, above, below) = (scale.x(ms), scale.y(1.0), scale.y(0.0));
@@ -62,25 +66,30 @@ fn panel(svg: &mut String, top: f64, title: &str, rows: &[&LatencyRow]) -> std::
         writeln!(svg, "<text x=\"{x:.1}\" y=\"{under:.1}\" text-anchor=\"middle\" fill=\"#6b7280\">{label}</text>")?;
     }
     for share in [0.0, 0.5, 0.99] {
-        let (y, right) = (scale.y(share), WIDTH - RIGHT);
-        writeln!(svg, "<path d=\"M{LEFT} {y:.1}H{right}\" stroke=\"#e5e7eb\"/>")?;
-        let (x, y, percent) = (LEFT - 8.0, y + 4.0, share * 100.0);
+        let (y, right) = (scale.y(share), WIDTH - MARGIN_RIGHT);
+        writeln!(svg, "<path d=\"M{MARGIN_LEFT} {y:.1}H{right}\" stroke=\"#e5e7eb\"/>")?;
+        let (x, y, percent) = (MARGIN_LEFT - 8.0, y + 4.0, share * 100.0);
         writeln!(svg, "<text x=\"{x}\" y=\"{y:.1}\" text-anchor=\"end\" fill=\"#6b7280\">{percent} %</text>")?;
     }
     let mut sizes: Vec<u64> = rows.iter().map(|row| row.nodes).collect();
     sizes.dedup();
     for row in rows {
         let index = sizes.iter().position(|nodes| *nodes == row.nodes).unwrap_or(0);
-        curve(svg, &scale, row, COLOURS[index % COLOURS.len()])?;
+        draw_curve(svg, &scale, row, COLOURS[index % COLOURS.len()])?;
         if row.loss_percent == 0 {
-            legend(svg, top + TOP + 14.0 + index as f64 * 40.0, row.nodes, COLOURS[index % COLOURS.len()])?;
+            draw_legend(
+                svg,
+                top + MARGIN_TOP + 14.0 + index as f64 * 40.0,
+                row.nodes,
+                COLOURS[index % COLOURS.len()],
+            )?;
         }
     }
     Ok(())
 }
 
 /// Draws the distribution as steps from sample to sample. The line is dashed for runs with loss.
-fn curve(svg: &mut String, scale: &Scale, row: &LatencyRow, colour: &str) -> std::fmt::Result {
+fn draw_curve(svg: &mut String, scale: &Scale, row: &LatencyRow, colour: &str) -> std::fmt::Result {
     let Some(first) = row.samples_ms.first() else { return Ok(()) };
     let mut path = format!("M{:.1} {:.1}", scale.x(*first as f64), scale.y(0.0));
     let mut last_x = f64::NEG_INFINITY;
@@ -95,8 +104,8 @@ fn curve(svg: &mut String, scale: &Scale, row: &LatencyRow, colour: &str) -> std
     writeln!(svg, "<path d=\"{path}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"1.8\"{dashes}/>")
 }
 
-fn legend(svg: &mut String, y: f64, nodes: u64, colour: &str) -> std::fmt::Result {
-    let (x, end, text) = (WIDTH - RIGHT + 14.0, WIDTH - RIGHT + 38.0, WIDTH - RIGHT + 44.0);
+fn draw_legend(svg: &mut String, y: f64, nodes: u64, colour: &str) -> std::fmt::Result {
+    let (x, end, text) = (WIDTH - MARGIN_RIGHT + 14.0, WIDTH - MARGIN_RIGHT + 38.0, WIDTH - MARGIN_RIGHT + 44.0);
     let (second, label, below) = (y + 16.0, y + 4.0, y + 20.0);
     writeln!(svg, "<path d=\"M{x} {y}H{end}\" stroke=\"{colour}\" stroke-width=\"1.8\"/>")?;
     writeln!(svg, "<text x=\"{text}\" y=\"{label}\">{nodes} nodes</text>")?;

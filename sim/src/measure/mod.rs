@@ -74,7 +74,7 @@ pub fn measure(arguments: &MeasureOptions) -> Result<CommandStatus> {
             for run in 0..arguments.runs {
                 let plan = plan::plan(nodes as usize, loss_percent, arguments.changes, run);
                 let mut probe = probe::ReplicationProbe::default();
-                if let Some(failure) = core_mode::watch(&plan, &mut probe).failure {
+                if let Some(failure) = core_mode::run_with_observer(&plan, &mut probe).failure {
                     let message = format!("{}: {}", failure.check, failure.what);
                     writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {message}")?;
                     return Ok(CommandStatus::Badly);

@@ -2,7 +2,7 @@
 //! tokens and revoking them. Gossip uses its default settings.
 
 use crate::plan::action::{Auth, CreateClient, DefineScope, Revoke, StepAction, Token};
-use crate::plan::{Act, FaultProfile, NodeSelector, Plan, PlanItem, Range, Span, Step, TokenSettings};
+use crate::plan::{DurationRange, FaultProfile, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, TokenSettings};
 
 /// The time of the first measured change. By then the nodes of a cluster of any size have met.
 const FIRST_MS: u64 = 90_000;
@@ -10,11 +10,11 @@ const FIRST_MS: u64 = 90_000;
 const GAP_MS: u64 = 400;
 
 pub(super) fn plan(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> Plan {
-    let ms = Span::of_ms;
+    let ms = Span::from_ms;
     let name = |turn: u64| format!("n{}", turn % nodes as u64 + 1);
-    let step = |at_ms: u64, on: u64, verb: StepAction| {
-        let step = Step { at: Some(ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb };
-        Act { line: 0, scene: None, what: PlanItem::Step(step) }
+    let step = |at_ms: u64, on: u64, action: StepAction| {
+        let step = Step { at: Some(ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb: action };
+        PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
     };
     let client = || "probe".to_owned();
     let create = CreateClient { client: client(), auth: Auth::ClientSecretPost, ..CreateClient::default() };
@@ -38,14 +38,14 @@ pub(super) fn plan(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> 
         until: ms(FIRST_MS + changes * GAP_MS + 60_000),
         tokens: TokenSettings { jwks_max_age: Some(ms(2_000)), ..TokenSettings::default() },
         weather: FaultProfile {
-            latency: Range { min: ms(1), max: ms(10) },
+            latency: DurationRange { min: ms(1), max: ms(10) },
             lost_requests: 10 * loss_percent,
             lost_replies: 10 * loss_percent,
             silent: 500,
-            commit: Range { min: ms(1), max: ms(4) },
+            commit: DurationRange { min: ms(1), max: ms(4) },
             ..FaultProfile::default()
         },
         acts,
-        ..Plan::of(nodes)
+        ..Plan::with_nodes(nodes)
     }
 }

@@ -1,5 +1,5 @@
-//! Measures the time from the answer to a caller until the last node has the change. The probe watches the run like a
-//! check, and changes nothing.
+//! Measures replication latency: the time from the response to a caller until the last node has the change. The probe
+//! observes the run like a check, and changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ impl ProbeSubject {
 }
 
 impl ReplicationProbe {
-    /// The times from the answer until all nodes had the change. A time is 0 if the answer came last.
+    /// The times from the response until all nodes had the change. A time is 0 if the response came last.
     fn samples(&self, wanted: impl Fn(&ProbeSubject) -> bool) -> Vec<u64> {
         let wanted = self.watched.iter().filter(|watched| wanted(&watched.subject));
         wanted.filter_map(|watched| Some(watched.replicated_ms?.saturating_sub(watched.responded_ms?))).collect()
@@ -58,7 +58,7 @@ impl ReplicationProbe {
     }
 
     /// The scope or token that the step beginning now on this node changes. `None` if the step is not measured.
-    fn subject(&mut self, moment: Moment<'_>) -> Option<ProbeSubject> {
+    fn measured_subject(&mut self, moment: Moment<'_>) -> Option<ProbeSubject> {
         while let Some(act) = moment.plan.acts.get(self.next) {
             let PlanItem::Step(step) = &act.what else { return None };
             let at_ms = step.at.map_or(0, |at| at.ms());
@@ -66,7 +66,7 @@ impl ReplicationProbe {
                 return None;
             }
             self.next += 1;
-            if at_ms == moment.at_ms && step.on.names(moment.name()) {
+            if at_ms == moment.at_ms && step.on.names_node(moment.name()) {
                 return match &step.verb {
                     StepAction::DefineScope(define) => Some(ProbeSubject::Scope(define.scope.clone())),
                     StepAction::Revoke(revoke) => self.tokens.get(&revoke.token).copied().map(ProbeSubject::Token),
@@ -85,7 +85,7 @@ impl Check for ReplicationProbe {
                 self.tokens.insert(minted.name.clone(), minted.id);
             }
             Observation::Asked(call) => {
-                if let Some(subject) = self.subject(moment) {
+                if let Some(subject) = self.measured_subject(moment) {
                     self.calls.insert(*call, self.watched.len());
                     let missing = (0..moment.plan.nodes.len()).collect();
                     self.watched.push(WatchedChange { subject, responded_ms: None, missing, replicated_ms: None });

@@ -7,7 +7,7 @@ use symbolon_core::state::{
 };
 
 /// A description of a cell. It contains an id, which [`NameTable::translate`] replaces by a name if there is one.
-pub fn cell(key: &CellId) -> String {
+pub fn describe_cell(key: &CellId) -> String {
     let id = &key.id;
     match key.collection {
         Client::COLLECTION => format!("the profile of {id}"),
@@ -37,10 +37,10 @@ pub fn cell(key: &CellId) -> String {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));
             format!("the membership of user {user} in {group}")
         }
-        other => format!("cell {id} in {}", collection(other)),
+        other => format!("cell {id} in {}", collection_name(other)),
     }
 }
 
-pub(crate) fn collection(collection: Collection) -> &'static str {
+pub(crate) fn collection_name(collection: Collection) -> &'static str {
     COLLECTIONS.iter().find(|kind| kind.collection == collection).map_or("an unknown collection", |kind| kind.name)
 }

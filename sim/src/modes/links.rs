@@ -1,4 +1,5 @@
-//! The time that links between nodes need to carry large messages. Their faults are in [`symbolon_engine::faults`].
+//! Models the time that links between nodes need to transmit large messages. Link faults are in
+//! [`symbolon_engine::faults`].
 
 use std::collections::BTreeMap;
 

@@ -29,14 +29,14 @@ pub fn message_rates(profile: &FaultProfile, lost: u64, is_healed: bool) -> Mess
         loss_permille: lost,
         duplicate_permille: profile.twice,
     };
-    if is_healed { rates.healed() } else { rates }
+    if is_healed { rates.without_faults() } else { rates }
 }
 
 impl MessageFaults {
     /// Samples a message's faults, with `lost` as the loss rate in permille. With `is_healed`, only latency applies.
     pub fn sample(profile: &FaultProfile, lost: u64, is_healed: bool, rng: KeyedRng) -> MessageFaults {
         let occurs = |at: u64, rate: u64| rate > 0 && !is_healed && rng.at(at).permille(rate);
-        let delivery = message_rates(profile, lost, is_healed).draw(rng);
+        let delivery = message_rates(profile, lost, is_healed).generate(rng);
         MessageFaults {
             lost: delivery.lost,
             silent: occurs(3, profile.silent),
@@ -49,7 +49,7 @@ impl MessageFaults {
     }
 
     /// Alters the bytes of a message, if the random draw chose that fault. Returns whether they were altered.
-    pub fn damage(&self, bytes: &mut Vec<u8>) -> bool {
+    pub fn apply_corruption(&self, bytes: &mut Vec<u8>) -> bool {
         if self.corrupt {
             flip_bit(bytes, self.rng);
         }

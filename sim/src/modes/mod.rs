@@ -8,7 +8,7 @@ mod message_faults;
 pub mod simulated;
 pub mod turmoil_mode;
 
-pub use symbolon_engine::Step;
+pub use symbolon_engine::TraceStep;
 
 use crate::plan::{Plan, PlanItem, StepAction};
 
@@ -39,7 +39,10 @@ fn first_unsupported(plan: &Plan, mode: &str, supports: impl Fn(&StepAction) -> 
 
 // Released names.
 #[doc(hidden)]
-pub use self::{UnsupportedPlan as Cannot, core_mode as quick, turmoil_mode as whole};
+pub use self::{
+    IssuedCredential as Issued, RunState as Run, TraceStep as Step, UnsupportedPlan as Cannot, core_mode as quick,
+    extract_code as code_in, turmoil_mode as whole,
+};
 #[doc(hidden)]
 pub use crate::client;
 #[doc(hidden)]
@@ -47,13 +50,13 @@ pub use crate::client::api::Session;
 #[doc(hidden)]
 pub use crate::client::{
     ADMINS, AdminRequest as Order, BACKCHANNEL_URI as LISTENER, CALLBACK, Call, CallResult as Heard, DeviceCall,
-    PasswordLink, PasswordLinkCall, authorization_query, client_request as present, code_in, poll_form as polling,
-    redemption_form as redemption, refresh_form as refreshing,
+    PasswordLink, PasswordLinkCall, authorization_query, client_request as present, extract_code,
+    poll_form as polling, redemption_form as redemption, refresh_form as refreshing,
 };
 #[doc(hidden)]
 pub use crate::runner::ActResult as Done;
 #[doc(hidden)]
 pub use crate::runner::{
-    Issued, Links, NameBindings as Names, Nodes, Run, SimulatedCluster as Stage, StepRequest as Ask,
+    IssuedCredential, Links, NameBindings as Names, Nodes, RunState, SimulatedCluster as Stage, StepRequest as Ask,
     byzantine as lies, snapshot as look,
 };

@@ -21,14 +21,14 @@ use crate::runner::NameBindings;
 use crate::{scripts, workload};
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
-pub fn config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
+pub fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
     let mut config = Config {
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
         without: missing_features(plan, index),
         ..testkit::config(cluster, &plan.nodes[index], scheme)
     };
-    if plan.has_errands() {
+    if plan.has_scripts() {
         scripts::configure(&mut config);
     } else if plan.has_workload() {
         workload::configure(&mut config);
@@ -83,7 +83,7 @@ pub fn install_cluster_key<'a>(
     }
     let key = crypto.ecdsa.signing_key(&[7; 32]).expect("a small number is a key");
     let nodes: Vec<(NodeId, &mut Arc<Config>)> = nodes.collect();
-    let invited = nodes.iter().enumerate().filter(|(index, _)| plan.invites(*index));
+    let invited = nodes.iter().enumerate().filter(|(index, _)| plan.is_member(*index));
     let invited = invited.map(|(index, (node, _))| (plan.nodes[index].clone(), *node));
     let (newcomers, members): (BTreeMap<_, _>, BTreeMap<_, _>) =
         invited.partition(|(name, _)| plan.newcomers.contains(name));
@@ -127,7 +127,7 @@ impl Clock {
     }
 
     /// Advances the wall clock of a stopped node permanently.
-    pub fn skip(&mut self, span_ms: u64) {
+    pub fn skip_forward(&mut self, span_ms: u64) {
         self.error.offset.0 += span_ms as i64;
         let steps = self.wall.steps;
         self.wall = faults::Clock::new(EPOCH_MS, self.error.offset.0, self.error.ppm);
@@ -135,7 +135,7 @@ impl Clock {
     }
 
     /// Ends any fault because the node starts, perhaps with a new error.
-    pub fn boot(&mut self, error_ms: Option<i64>) {
+    pub fn reset_on_boot(&mut self, error_ms: Option<i64>) {
         self.wall.end_fault(None);
         if let Some(error_ms) = error_ms {
             self.wall.step(error_ms);
@@ -143,7 +143,7 @@ impl Clock {
     }
 
     /// The number of the latest fault, while the wall clock has one.
-    pub fn fault(&self) -> Option<u64> {
+    pub fn active_fault(&self) -> Option<u64> {
         let mut corrected = self.wall;
         corrected.end_fault(None).then_some(self.wall.steps)
     }
@@ -160,7 +160,7 @@ impl Clock {
 
     /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
     /// Returns whether the clock changes.
-    pub fn right(&mut self, step: Option<u64>) -> bool {
+    pub fn clear_fault(&mut self, step: Option<u64>) -> bool {
         self.wall.end_fault(step)
     }
 }
@@ -198,8 +198,8 @@ impl DiskContents {
     }
 
     /// The contents of the disk, as a node reads them when it starts.
-    pub fn recovered(&self) -> RecoveredRows {
-        testkit::rows(&self.rows).collect()
+    pub fn recovered_rows(&self) -> RecoveredRows {
+        testkit::disk_rows(&self.rows).collect()
     }
 
     pub fn back_up(&mut self, name: &str) {
@@ -210,14 +210,14 @@ impl DiskContents {
     /// survive, because real nodes keep them in files beside the identity. `None` if there is no such copy.
     pub fn replacement_rows(&self, copy: Option<&str>) -> Option<Disk> {
         let copy = self.backups.replacement(copy)?;
-        let mut rows = testkit::after_loss(&self.rows);
+        let mut rows = testkit::disk_after_loss(&self.rows);
         rows.extend(copy.into_iter().filter(|((table, _), _)| *table != Table::Imports));
         Some(rows)
     }
 
     /// Marks the database as `symbolon restore` does. The time of its last change stands for the time of the backup.
     pub fn mark_restored(&mut self) {
-        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        let meta = testkit::disk_rows(&self.rows).find(|row| row.table == Table::Meta);
         let marked = meta.and_then(|meta| {
             let backup_time = row::read_meta(meta.value.as_deref()?).ok()?.clock.wall();
             meta.mark_restored(backup_time).ok()
@@ -228,12 +228,12 @@ impl DiskContents {
     /// Replaces everything by a backup, including the list of members, as `symbolon restore` does on a new machine.
     pub fn restore_members(&mut self, backup: &str) {
         self.rows = self.backups.replacement(Some(backup)).unwrap_or_default();
-        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        let meta = testkit::disk_rows(&self.rows).find(|row| row.table == Table::Meta);
         self.apply(meta.and_then(|meta| meta.with_restored_members().ok()).into_iter().collect());
     }
 
     /// Cuts one row in half, and returns what remains of it.
-    pub fn tear(&mut self, rng: KeyedRng) -> Option<Row> {
+    pub fn tear_row(&mut self, rng: KeyedRng) -> Option<Row> {
         let is_torn = |(table, _): &(Table, Vec<u8>)| matches!(table, Table::Cells | Table::Marks);
         let count = self.rows.keys().filter(|key| is_torn(key)).count() as u64;
         let at = rng.below(count) as usize;
@@ -251,8 +251,8 @@ impl DiskContents {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DiskContents as Stored, install_cluster_key as found};
+pub use self::{DiskContents as Stored, install_cluster_key as found, node_config as config, random_bytes as bytes};
 #[doc(hidden)]
-pub use crate::environment::bytes;
+pub use crate::environment::random_bytes;
 #[doc(hidden)]
 pub use crate::scripts::jobs::work;

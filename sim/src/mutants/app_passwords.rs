@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("app-password-never-expires", Core(AppPasswordNeverExpires), InWhole(plan!("regressions/app-passwords")))
         .does("An app password is accepted after its expiry time.")
         .breaks("manual: an app password can expire"),

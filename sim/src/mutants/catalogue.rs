@@ -11,46 +11,46 @@ use super::{
 };
 use crate::active_mutant::ActiveMutant::{self, Core};
 
-const PARTS: &[&[CatalogueEntry]] = &[
+const MUTANT_LISTS: &[&[CatalogueEntry]] = &[
     GENERAL,
-    super::workload::BUGS,
-    settings::BUGS,
-    configuration::BUGS,
-    forward_auth::BUGS,
-    super::grants_and_recovery::BUGS,
-    policies::BUGS,
-    api_tokens::BUGS,
-    app_passwords::BUGS,
-    mcp::BUGS,
-    names::BUGS,
-    imported_hashes::BUGS,
-    kerberos::BUGS,
-    keycloak::BUGS,
-    ldap::BUGS,
-    invitations::BUGS,
-    imported_identities::BUGS,
-    imports::BUGS,
-    super::readiness::BUGS,
-    saml::BUGS,
-    storage::BUGS,
+    super::workload::MUTANTS,
+    settings::MUTANTS,
+    configuration::MUTANTS,
+    forward_auth::MUTANTS,
+    super::grants_and_recovery::MUTANTS,
+    policies::MUTANTS,
+    api_tokens::MUTANTS,
+    app_passwords::MUTANTS,
+    mcp::MUTANTS,
+    names::MUTANTS,
+    imported_hashes::MUTANTS,
+    kerberos::MUTANTS,
+    keycloak::MUTANTS,
+    ldap::MUTANTS,
+    invitations::MUTANTS,
+    imported_identities::MUTANTS,
+    imports::MUTANTS,
+    super::readiness::MUTANTS,
+    saml::MUTANTS,
+    storage::MUTANTS,
 ];
 
 /// All mutants.
 pub const CATALOGUE: &[CatalogueEntry] = &{
-    let mut all = [GENERAL[0]; count(PARTS)];
+    let mut all = [GENERAL[0]; total_len(MUTANT_LISTS)];
     let (mut part, mut filled) = (0, 0);
-    while part < PARTS.len() {
-        all.split_at_mut(filled).1.split_at_mut(PARTS[part].len()).0.copy_from_slice(PARTS[part]);
-        filled += PARTS[part].len();
+    while part < MUTANT_LISTS.len() {
+        all.split_at_mut(filled).1.split_at_mut(MUTANT_LISTS[part].len()).0.copy_from_slice(MUTANT_LISTS[part]);
+        filled += MUTANT_LISTS[part].len();
         part += 1;
     }
     all
 };
 
-const fn count(parts: &[&[CatalogueEntry]]) -> usize {
+const fn total_len(parts: &[&[CatalogueEntry]]) -> usize {
     match parts {
         [] => 0,
-        [first, rest @ ..] => first.len() + count(rest),
+        [first, rest @ ..] => first.len() + total_len(rest),
     }
 }
 

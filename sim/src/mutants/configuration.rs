@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("apply-ignores-owner", Core(ApplyIgnoresOwner), InWhole(plan!("regressions/concurrent-applies")))
         .does("A configuration changes and removes the objects of other configurations.")
         .breaks("guarantee: a configuration removes only what it owns"),

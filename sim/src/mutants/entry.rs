@@ -60,7 +60,7 @@ impl CatalogueEntry {
     }
 
     /// The plan that was written for the bug. Most bugs have none, because random seeds find them.
-    pub fn directed(&self) -> Option<&'static DirectedScenario> {
+    pub fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
         match self.shown {
             DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_) => None,
             DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => Some(scenario),

@@ -8,7 +8,7 @@ use crate::active_mutant::ActiveMutant::Core;
 
 const PLAN: DetectionMethod = InWhole(plan!("regressions/forward-auth"));
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("site-cookie-outlives-session", Core(SiteCookieOutlivesSession), PLAN)
         .does("A protected site's cookie is accepted after its session has ended.")
         .breaks("guarantee: signing out closes protected sites with the next request"),

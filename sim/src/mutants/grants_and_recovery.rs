@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::BySeeds;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("withdrawn-key-refreshes", Core(WithdrawnKeyRefreshes), BySeeds(258))
         .does("A refresh token stays valid after the key that signed it is withdrawn.")
         .breaks("manual: withdrawing a key invalidates all tokens that it signed"),

@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("rehash-outlives-password", Core(RehashOutlivesPassword), InWhole(plan!("regressions/imported-hash")))
         .does("An upgraded hash counts although the imported password was replaced concurrently.")
         .breaks("guarantee: a rehash never revives an old password"),

@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("import-restores-user", Core(ImportRestoresUser), InWhole(plan!("regressions/import-repeated")))
         .does("A repeated import creates a user again who was deleted after the first one.")
         .breaks("guarantee: a repeated import skips what it already wrote"),

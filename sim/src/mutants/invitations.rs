@@ -11,7 +11,7 @@ const ENDED_SCENARIO: &DirectedScenario = plan!("regressions/invitation-ended");
 const PARTITION_SCENARIO: &DirectedScenario = plan!("regressions/invitation-in-a-partition");
 const NODE_SCENARIO: &DirectedScenario = plan!("regressions/node-invitation-revoked");
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("invite-limit-ignored", Core(InvitationLimitIgnored), InWhole(USED_UP_SCENARIO))
         .does("A reusable invitation creates more accounts than its limit allows.")
         .breaks("guarantee: a node admits only the uses that an invitation has left"),

@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("kerberos-replay-accepted", Core(KerberosReplayAccepted), InWhole(plan!("regressions/kerberos")))
         .does("A Kerberos authenticator that has opened a session opens another.")
         .breaks("guarantee: a Kerberos authenticator is used once in a connected cluster"),

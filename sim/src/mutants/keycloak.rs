@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::{ByTurmoilSeeds, InWhole};
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("realm-issuer-ignored", Core(RealmIssuerIgnored), InWhole(plan!("regressions/keycloak-urls")))
         .does("The access tokens of an app from Keycloak name the cluster's issuer instead of the realm's.")
         .breaks("guarantee: an app receives one issuer in all responses and tokens, from every node"),

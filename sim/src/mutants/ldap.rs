@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("ldap-lists-all-users", Core(LdapListsAllUsers), InWhole(plan!("regressions/ldap-access")))
         .does("An LDAP app lists users whom its access rule does not admit.")
         .breaks("guarantee: an LDAP app sees only its own users"),

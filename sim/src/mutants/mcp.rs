@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("mcp-rule-unread", Core(McpRuleUnread), InWhole(plan!("regressions/mcp-clients")))
         .does("An MCP client refreshes its tokens after the server's access rule has excluded the user.")
         .breaks("guarantee: an MCP server's access rule applies to every use of a grant"),

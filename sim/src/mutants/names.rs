@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::{ByTurmoilSeeds, InWhole};
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("rename-reaches-all-apps", Core(RenameReachesAllApps), InWhole(plan!("regressions/rename-and-apps")))
         .does("An app that was not switched to current names receives the new name of a user or a group.")
         .breaks("guarantee: apps keep receiving original names"),

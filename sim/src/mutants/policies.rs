@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("password-policy-ignored", Core(PasswordPolicyIgnored), InWhole(plan!("regressions/two-factor-policy")))
         .does("An administrator can assign a common password although a password policy is set.")
         .breaks("manual: password checks"),

@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::{BySeeds, ByTurmoilSeeds};
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("absence-ignored", Core(AbsenceIgnored), BySeeds(37))
         .does("A member serves without its peers after a long absence.")
         .breaks("manual: a member waits for its peers after a long absence"),

@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::InWhole;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("saml-access-unchecked", Core(SamlAccessUnchecked), InWhole(plan!("regressions/saml")))
         .does("A user who is denied access to a SAML app still gets assertions for it.")
         .breaks("guarantee: every way to reach an app passes its access rule"),

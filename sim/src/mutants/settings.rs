@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::{BySeeds, ByTurmoilSeeds, InWhole};
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug(
         "settings-applied-only-locally",
         Core(SettingsAppliedOnlyLocally),

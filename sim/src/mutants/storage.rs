@@ -6,7 +6,7 @@ use super::entry::DetectionMethod::ByTurmoilSeeds;
 use super::entry::{CatalogueEntry, bug};
 use crate::active_mutant::ActiveMutant::Core;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("sqlite-keeps-first-entry", Core(SqliteKeepsFirstEntry), ByTurmoilSeeds(283))
         .does("SQLite does not store an update of a revocation.")
         .breaks("guarantee: a node that has received a revocation never accepts that credential again"),

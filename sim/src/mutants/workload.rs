@@ -14,7 +14,7 @@ const SIGN_IN: &str = "manual: a session has only the factors and the freshness 
 const WHY: &str = "manual: `symbolon why` agrees with a sign-in";
 const MAIL: &str = "manual: a node retries an email after a temporary failure";
 
-pub(super) const BUGS: &[CatalogueEntry] = &[
+pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(2))
         .does("An unconfirmed node accepts changes other than restrictions.")
         .breaks(AVAILABILITY),

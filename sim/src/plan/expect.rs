@@ -88,10 +88,10 @@ impl Expect {
         let mut parts = Vec::new();
         if let Some(client) = &self.client {
             let name = client.name.as_ref().map(|name| format!(" as {name:?}")).unwrap_or_default();
-            parts.push(format!("client {} is {}{name}", client.id, client.is.word()));
+            parts.push(format!("client {} is {}{name}", client.id, client.is.as_str()));
         }
         if let Some(scope) = &self.scope {
-            parts.push(format!("scope {} is {}", scope.id, scope.is.word()));
+            parts.push(format!("scope {} is {}", scope.id, scope.is.as_str()));
         }
         if let Some(token) = &self.token {
             let is = if token.is == TokenActivity::Active { "active" } else { "inactive" };
@@ -112,7 +112,7 @@ impl Expect {
 }
 
 impl Presence {
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Presence::Visible => "visible",
             Presence::Gone => "gone",

@@ -11,7 +11,7 @@ use super::{ClockShift, Span};
 pub struct FaultProfile {
     /// The time that an ordinary message takes in one direction.
     #[serde(skip_serializing_if = "is_near")]
-    pub latency: Range,
+    pub latency: DurationRange,
     #[serde(skip_serializing_if = "super::is_default")]
     pub slow: SlowMessages,
     #[serde(skip_serializing_if = "super::is_default")]
@@ -33,13 +33,13 @@ pub struct FaultProfile {
     #[serde(skip_serializing_if = "super::is_default")]
     pub bandwidth: u64,
     #[serde(skip_serializing_if = "is_quick")]
-    pub commit: Range,
+    pub commit: DurationRange,
 }
 
 /// A range of times that includes both ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Range {
+pub struct DurationRange {
     pub min: Span,
     pub max: Span,
 }
@@ -64,15 +64,15 @@ pub struct ClockError {
 }
 
 /// The latency of a local network.
-const DEFAULT_LATENCY: Range = Range { min: Span::of_ms(1), max: Span::of_ms(5) };
+const DEFAULT_LATENCY: DurationRange = DurationRange { min: Span::from_ms(1), max: Span::from_ms(5) };
 /// The time of a commit on a good disk.
-const DEFAULT_COMMIT: Range = Range { min: Span::of_ms(1), max: Span::of_ms(2) };
+const DEFAULT_COMMIT: DurationRange = DurationRange { min: Span::from_ms(1), max: Span::from_ms(2) };
 
-fn is_near(range: &Range) -> bool {
+fn is_near(range: &DurationRange) -> bool {
     *range == DEFAULT_LATENCY
 }
 
-fn is_quick(range: &Range) -> bool {
+fn is_quick(range: &DurationRange) -> bool {
     *range == DEFAULT_COMMIT
 }
 
@@ -95,7 +95,7 @@ impl Default for FaultProfile {
 
 impl FaultProfile {
     /// The first mistake in these values, if there is one, after the dotted path of its key.
-    pub(crate) fn problem(&self) -> Option<(String, String)> {
+    pub(crate) fn validation_error(&self) -> Option<(String, String)> {
         let rates = [
             ("slow.permille", self.slow.permille),
             ("lost-requests", self.lost_requests),

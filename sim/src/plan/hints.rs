@@ -33,7 +33,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 ];
 
 /// The keys whose values are rates in thousandths.
-const RATES: [&str; 7] = ["lost-requests", "lost-replies", "silent", "twice", "corrupt", "truncated", "permille"];
+const RATE_KEYS: [&str; 7] = ["lost-requests", "lost-replies", "silent", "twice", "corrupt", "truncated", "permille"];
 
 /// The message for a `do` table in which no key is an action. `first` is its first key.
 pub(super) fn unknown_action(first: Option<&str>) -> String {
@@ -41,25 +41,25 @@ pub(super) fn unknown_action(first: Option<&str>) -> String {
         return "`do` is empty; name an action, such as do = { kill = true }".into();
     };
     let synonym = SYNONYMS.iter().find(|(word, _)| first.eq_ignore_ascii_case(word)).map(|(_, action)| *action);
-    match synonym.or_else(|| closest(first, StepAction::KEYS.iter().copied())) {
+    match synonym.or_else(|| closest_match(first, StepAction::KEYS.iter().copied())) {
         Some(action) => format!("unknown action `{first}`; did you mean `{action}`?"),
         None => format!("unknown action `{first}`; the actions are {}", StepAction::KEYS.join(", ")),
     }
 }
 
-fn closest<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+fn closest_match<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_lowercase().replace('_', "-");
     let scored = known.map(|name| (strsim::jaro_winkler(&typed, name), name));
     scored.filter(|(score, _)| *score >= MIN_SIMILARITY).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, name)| name)
 }
 
 /// Improves a message of the TOML parser or of serde about the byte at `offset`. Other messages stay as they are.
-pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
+pub(super) fn improve_message(text: &str, offset: usize, message: String) -> String {
     let Ok(document) = DeTable::parse(text) else { return explain_syntax(text, offset, &message) };
     if message.starts_with("unknown field") || message.starts_with("unknown variant") {
         // Serde quotes the unknown name and then all valid ones.
         let mut names = message.split('`').skip(1).step_by(2);
-        return match names.next().and_then(|typed| Some((typed, closest(typed, names)?))) {
+        return match names.next().and_then(|typed| Some((typed, closest_match(typed, names)?))) {
             Some((typed, name)) => {
                 message.replacen(&format!("`{typed}`, e"), &format!("`{typed}` (did you mean `{name}`?), e"), 1)
             }
@@ -72,7 +72,7 @@ pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
             let found = found.replace("sequence", "a list").replace("floating point", "the decimal number");
             format!(
                 "`{key}` must be {}; found {}",
-                form(key, expected),
+                expected_form(key, expected),
                 if found == "map" { "a table" } else { &found }
             )
         }
@@ -81,17 +81,19 @@ pub(super) fn explain(text: &str, offset: usize, message: String) -> String {
 }
 
 /// The form that the value of a key must have. `expected` is serde's description of the type.
-fn form<'a>(key: &str, expected: &'a str) -> &'a str {
+fn expected_form<'a>(key: &str, expected: &'a str) -> &'a str {
     match (key, expected) {
-        _ if RATES.contains(&key) => "an integer from 0 to 1000, in thousandths, such as 100 for 10%",
+        _ if RATE_KEYS.contains(&key) => "an integer from 0 to 1000, in thousandths, such as 100 for 10%",
         ("cut" | "clog", _) => {
             "the name of one node, such as \"n2\" (write one step for each link, or use `partition`)"
         }
         ("partition", _) => "a list of groups of nodes, such as [[\"n1\"], [\"n2\", \"n3\"]]",
-        (_, "struct Range") => "a range of durations, such as { min = \"1ms\", max = \"5ms\" }",
-        (_, "struct ClientIs" | "struct ScopeIs") => "a table such as { id = \"shop\", is = \"visible\" }",
-        (_, "struct TokenIs") => "a table such as { id = \"t\", is = \"active\" }",
-        (_, "struct SessionIs") => "a table such as { id = \"s\", is = \"alive\" }",
+        (_, "struct DurationRange") => "a range of durations, such as { min = \"1ms\", max = \"5ms\" }",
+        (_, "struct ClientExpectation" | "struct ScopeExpectation") => {
+            "a table such as { id = \"shop\", is = \"visible\" }"
+        }
+        (_, "struct TokenExpectation") => "a table such as { id = \"t\", is = \"active\" }",
+        (_, "struct SessionExpectation") => "a table such as { id = \"s\", is = \"alive\" }",
         (_, "u8" | "u16" | "u32" | "u64" | "usize") => "a non-negative integer without quotes",
         (_, "i64") => "an integer without quotes",
         (_, "a boolean") => "true or false, without quotes",
@@ -104,14 +106,15 @@ fn form<'a>(key: &str, expected: &'a str) -> &'a str {
 
 /// The innermost key whose value contains the byte at `offset`.
 fn key_at<'a>(table: &'a DeTable<'_>, offset: usize) -> Option<&'a str> {
-    fn inside<'a>(value: &'a DeValue<'_>, offset: usize) -> Option<&'a str> {
+    fn key_in_value<'a>(value: &'a DeValue<'_>, offset: usize) -> Option<&'a str> {
         match value {
             DeValue::Table(table) => key_at(table, offset),
-            DeValue::Array(items) => items.iter().find_map(|item| inside(item.get_ref(), offset)),
+            DeValue::Array(items) => items.iter().find_map(|item| key_in_value(item.get_ref(), offset)),
             _ => None,
         }
     }
     table.iter().find_map(|(key, value)| {
-        inside(value.get_ref(), offset).or_else(|| value.span().contains(&offset).then(|| key.get_ref().as_ref()))
+        key_in_value(value.get_ref(), offset)
+            .or_else(|| value.span().contains(&offset).then(|| key.get_ref().as_ref()))
     })
 }

@@ -27,7 +27,7 @@ pub use expect::{
     ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
     TokenExpectation,
 };
-pub use fault_profile::{ClockError, FaultProfile, Range, SlowMessages};
+pub use fault_profile::{ClockError, DurationRange, FaultProfile, SlowMessages};
 pub use names::{IntrospectingClient, NodeSelector};
 pub use read::PlanError;
 pub use settings::{CallerSettings, CodePolicy, GossipSettings, LinkSetting, TokenSettings};
@@ -72,12 +72,12 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_default")]
     pub sqlite: bool,
     #[serde(skip)]
-    pub origin: patterns::Origin,
+    pub origin: patterns::PlanOrigin,
     #[serde(with = "names::nodes")]
     pub nodes: Vec<String>,
     /// Whether the nodes are a cluster at the beginning.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub start: Start,
+    pub start: InitialMembership,
     /// Whether the cluster has a cluster key even if no step admits or expels a node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cluster_key: bool,
@@ -121,13 +121,13 @@ pub struct Plan {
     pub clocks: BTreeMap<String, ClockError>,
     /// The steps and expectations, in the order of the file.
     #[serde(skip)]
-    pub acts: Vec<Act>,
+    pub acts: Vec<PlanEntry>,
 }
 
 /// Whether the nodes are a cluster at the beginning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Start {
+pub enum InitialMembership {
     /// Every node that starts pins every other.
     #[default]
     Cluster,
@@ -140,7 +140,7 @@ pub enum Start {
 
 /// A step or an expectation, with its line in the file.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Act {
+pub struct PlanEntry {
     /// The 1-based line in the file, or 0 in a generated plan.
     pub line: usize,
     /// The heading of a scene that begins with this act.
@@ -156,7 +156,7 @@ pub enum PlanItem {
 
 impl Plan {
     /// A plan with this many nodes, in which nothing happens.
-    pub fn of(nodes: usize) -> Plan {
+    pub fn with_nodes(nodes: usize) -> Plan {
         Plan {
             version: VERSION,
             story: String::new(),
@@ -165,9 +165,9 @@ impl Plan {
             patterns: false,
             real_cryptography: false,
             sqlite: false,
-            origin: patterns::Origin::default(),
-            nodes: names::numbered(nodes),
-            start: Start::default(),
+            origin: patterns::PlanOrigin::default(),
+            nodes: names::numbered_names(nodes),
+            start: InitialMembership::default(),
             cluster_key: false,
             absent: Vec::new(),
             newcomers: Vec::new(),
@@ -199,7 +199,7 @@ impl Plan {
         })
     }
 
-    pub fn has_errands(&self) -> bool {
+    pub fn has_scripts(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Errand(_)))
     }
 
@@ -208,7 +208,7 @@ impl Plan {
         self.steps().any(|step| matches!(step.verb, StepAction::Perform(_)))
     }
 
-    pub fn place(&self, name: &str) -> Option<usize> {
+    pub fn node_index(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }
 
@@ -242,17 +242,17 @@ impl Plan {
     pub fn has_cluster_key(&self) -> bool {
         self.cluster_key
             || !self.newcomers.is_empty()
-            || self.expels()
+            || self.has_expulsion()
             || self.steps().any(|step| matches!(step.verb, StepAction::Leave(_)))
     }
 
     /// Whether a step expels a node.
-    pub fn expels(&self) -> bool {
+    pub fn has_expulsion(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Expel(_)))
     }
 
     /// Whether a node is a member, which means that the other nodes pin it.
-    pub fn invites(&self, index: usize) -> bool {
+    pub fn is_member(&self, index: usize) -> bool {
         !self.uninvited.contains(&self.nodes[index])
     }
 
@@ -291,10 +291,11 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[doc(hidden)]
 pub use self::{
     CallerSettings as Callers, ClientExpectation as ClientIs, ClockShift as Shift, CodePolicy as Codes,
-    GossipSettings as Gossip, IntrospectingClient as Vantage, LinkSetting as Link, NodeSelector as On,
-    PlanItem as What, RECONNECT_MS as MEET_MS, ScopeExpectation as ScopeIs, SessionExpectation as SessionIs,
-    SessionLiveness as Pulse, SlowMessages as Slow, StepAction as Verb, TokenActivity as Activity,
-    TokenExpectation as TokenIs, TokenSettings as Tokens, action as verb,
+    DurationRange as Range, GossipSettings as Gossip, InitialMembership as Start, IntrospectingClient as Vantage,
+    LinkSetting as Link, NodeSelector as On, PlanEntry as Act, PlanItem as What, RECONNECT_MS as MEET_MS,
+    ScopeExpectation as ScopeIs, SessionExpectation as SessionIs, SessionLiveness as Pulse, SlowMessages as Slow,
+    StepAction as Verb, TokenActivity as Activity, TokenExpectation as TokenIs, TokenSettings as Tokens,
+    action as verb,
 };
 #[doc(hidden)]
 pub use crate::generators::{

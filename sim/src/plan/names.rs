@@ -35,7 +35,7 @@ impl NodeSelector {
     }
 
     /// True if the node itself is named. `"all"` names no single node.
-    pub fn names(&self, node: &str) -> bool {
+    pub fn names_node(&self, node: &str) -> bool {
         match self {
             NodeSelector::One(name) => name == node,
             NodeSelector::Many(names) => names.iter().any(|name| name == node),
@@ -52,7 +52,7 @@ impl NodeSelector {
 }
 
 /// The names `n1`, `n2` and so on.
-pub(super) fn numbered(count: usize) -> Vec<String> {
+pub(super) fn numbered_names(count: usize) -> Vec<String> {
     (0..count as u64).map(name).collect()
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn name(index: u64) -> String {
 pub(super) mod nodes {
     use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-    use super::numbered;
+    use super::numbered_names;
     use crate::plan::MAX_NODES;
 
     #[derive(Serialize, Deserialize)]
@@ -76,7 +76,7 @@ pub(super) mod nodes {
     }
 
     pub fn serialize<S: Serializer>(nodes: &[String], serializer: S) -> Result<S::Ok, S::Error> {
-        let repr = match nodes == numbered(nodes.len()) {
+        let repr = match nodes == numbered_names(nodes.len()) {
             true => Nodes::Count(nodes.len()),
             false => Nodes::Names(nodes.to_vec()),
         };
@@ -85,7 +85,7 @@ pub(super) mod nodes {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
         match Nodes::deserialize(deserializer)? {
-            Nodes::Count(count) if (1..=MAX_NODES).contains(&count) => Ok(numbered(count)),
+            Nodes::Count(count) if (1..=MAX_NODES).contains(&count) => Ok(numbered_names(count)),
             Nodes::Names(names) if (1..=MAX_NODES).contains(&names.len()) => Ok(names),
             Nodes::Count(_) | Nodes::Names(_) => Err(D::Error::custom(format!(
                 "`nodes` must be a number from 1 to {MAX_NODES}, or a list of that many names"

@@ -8,7 +8,7 @@ use crate::active_mutant::ActiveMutant;
 
 /// The simulation that a plan was generated for. The names that its patterns resolve to depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Origin {
+pub struct PlanOrigin {
     pub is_turmoil: bool,
     pub planted: Option<ActiveMutant>,
 }
@@ -23,7 +23,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// The name that replaces a pattern without a match. No generated step creates it.
-pub fn unmatched(pattern: &str) -> String {
+pub fn unmatched_name(pattern: &str) -> String {
     let first = pattern.split('|').next().unwrap_or_default();
     format!("{}-missing", first.trim_end_matches('*'))
 }
@@ -54,3 +54,7 @@ impl StepAction {
         }
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{PlanOrigin as Origin, unmatched_name as unmatched};

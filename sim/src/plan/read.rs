@@ -7,7 +7,7 @@ use symbolon_core::characters::SuspiciousChar;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
-use super::{Act, Expect, MAX_ACTS, NodeSelector, Plan, PlanItem, Span, Step, StepAction, VERSION, hints};
+use super::{Expect, MAX_ACTS, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints};
 
 /// The keys whose text is only displayed.
 const FREE_TEXT_KEYS: [&str; 4] = ["story", "scene", "name", "description"];
@@ -45,8 +45,8 @@ struct StepHead {
 pub(crate) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
     parse_plan(text).map_err(|error| PlanError {
         file: file.into(),
-        line: line_of(text, error.offset),
-        problem: hints::explain(text, error.offset, error.problem),
+        line: line_at_offset(text, error.offset),
+        problem: hints::improve_message(text, error.offset, error.problem),
     })
 }
 
@@ -61,11 +61,11 @@ pub(crate) fn line_of_key(text: &str, path: &str) -> usize {
         let Some((key, value)) = found else { break };
         (table, offset) = (value.get_ref().as_table(), key.span().start);
     }
-    line_of(text, offset)
+    line_at_offset(text, offset)
 }
 
 /// The line of a byte offset, counted from 1.
-fn line_of(text: &str, offset: usize) -> usize {
+fn line_at_offset(text: &str, offset: usize) -> usize {
     text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1
 }
 
@@ -80,14 +80,14 @@ fn parse_plan(text: &str) -> Result<Plan, ParseError> {
     let mut plan = parse_header(Spanned::new(document_span, table))?;
     let mut acts = Vec::with_capacity(steps.len() + expects.len());
     for step in steps {
-        let (start, line) = (step.span().start, line_of(text, step.span().start));
+        let (start, line) = (step.span().start, line_at_offset(text, step.span().start));
         let (scene, step) = read_step(step)?;
-        acts.push((start, Act { line, scene, what: PlanItem::Step(step) }));
+        acts.push((start, PlanEntry { line, scene, what: PlanItem::Step(step) }));
     }
     for expect in expects {
-        let (start, line) = (expect.span().start, line_of(text, expect.span().start));
+        let (start, line) = (expect.span().start, line_at_offset(text, expect.span().start));
         let mut expect: Expect = from_table(expect)?;
-        acts.push((start, Act { line, scene: expect.scene.take(), what: PlanItem::Expect(expect) }));
+        acts.push((start, PlanEntry { line, scene: expect.scene.take(), what: PlanItem::Expect(expect) }));
     }
     if acts.len() > MAX_ACTS {
         return Err(ParseError {

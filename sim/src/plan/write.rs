@@ -1,11 +1,11 @@
-//! Writes a plan as TOML, with its acts in order. Reading the text gives the same plan.
+//! Serializes a plan as TOML, with its steps and expectations in order. Parsing the text gives the same plan.
 
 use std::fmt::Write as _;
 
 use serde::Serialize;
 use toml::ser::ValueSerializer;
 
-use super::{Act, NodeSelector, Plan, PlanItem};
+use super::{NodeSelector, Plan, PlanEntry, PlanItem};
 
 /// The plan as the text of a TOML file.
 pub(super) fn write(plan: &Plan) -> String {
@@ -18,34 +18,34 @@ pub(super) fn write(plan: &Plan) -> String {
     text
 }
 
-fn write_act(text: &mut String, act: &Act) -> std::fmt::Result {
+fn write_act(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
     let key = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expect" };
     writeln!(text, "[[{key}]]")?;
     if let Some(scene) = &act.scene {
-        writeln!(text, "scene = {}", inline(scene))?;
+        writeln!(text, "scene = {}", inline_toml(scene))?;
     }
     match &act.what {
         PlanItem::Step(step) => {
             if let Some(at) = step.at {
-                writeln!(text, "at = {}", inline(&at))?;
+                writeln!(text, "at = {}", inline_toml(&at))?;
             }
             if step.on != NodeSelector::default() {
-                writeln!(text, "on = {}", inline(&step.on))?;
+                writeln!(text, "on = {}", inline_toml(&step.on))?;
             }
             if step.refused {
                 writeln!(text, "refused = true")?;
             }
-            writeln!(text, "do = {}", inline(&step.verb))
+            writeln!(text, "do = {}", inline_toml(&step.verb))
         }
         PlanItem::Expect(expect) => {
             let table = toml::Table::try_from(expect).expect("an expectation is a table");
-            table.iter().try_for_each(|(key, value)| writeln!(text, "{key} = {}", inline(value)))
+            table.iter().try_for_each(|(key, value)| writeln!(text, "{key} = {}", inline_toml(value)))
         }
     }
 }
 
 /// A value on one line, with its keys in the order in which the type declares them.
-fn inline(value: &impl Serialize) -> String {
+fn inline_toml(value: &impl Serialize) -> String {
     let mut text = String::new();
     value.serialize(ValueSerializer::new(&mut text)).expect("plans are made of strings, numbers and tables");
     text

@@ -46,7 +46,7 @@ impl CoverageReport {
             routes: routes.map(|(method, path)| (format!("{method} {path}"), 0)).collect(),
             collections: COLLECTIONS.iter().map(|kind| (kind.name.into(), 0)).collect(),
             credentials: CredentialKind::ALL.iter().map(|kind| (format!("{kind:?}"), 0)).collect(),
-            points: Situation::of_seeds().map(|point| (point.name().into(), 0)).collect(),
+            points: Situation::reachable_by_seeds().map(|point| (point.name().into(), 0)).collect(),
             ..CoverageReport::default()
         }
     }
@@ -56,21 +56,23 @@ impl CoverageReport {
         self.failed_seeds.extend(run.failure.as_ref().map(|_| run.plan.seed));
         let [served, refused] = ["served", "refused"].map(|group| {
             let requests = run.tally.group(group).into_iter();
-            requests.filter_map(|(request, count)| Some((self.route(&request)?.clone(), count))).collect::<Vec<_>>()
+            requests
+                .filter_map(|(request, count)| Some((self.match_route(&request)?.clone(), count)))
+                .collect::<Vec<_>>()
         });
-        sum(&mut self.routes, served);
-        sum(&mut self.refusals, refused);
-        sum(&mut self.collections, run.tally.group("collection"));
-        sum(&mut self.credentials, run.tally.group("credential"));
-        sum(&mut self.verdicts, run.tally.group("verdict"));
-        sum(&mut self.outcomes, run.tally.group("outcome"));
-        let points = Situation::ALL.iter().filter(|point| run.coverage.times(**point) > 0);
-        sum(&mut self.points, points.map(|point| (point.name(), 1)));
+        add_counts(&mut self.routes, served);
+        add_counts(&mut self.refusals, refused);
+        add_counts(&mut self.collections, run.tally.group("collection"));
+        add_counts(&mut self.credentials, run.tally.group("credential"));
+        add_counts(&mut self.verdicts, run.tally.group("verdict"));
+        add_counts(&mut self.outcomes, run.tally.group("outcome"));
+        let points = Situation::ALL.iter().filter(|point| run.coverage.hit_count(**point) > 0);
+        add_counts(&mut self.points, points.map(|point| (point.name(), 1)));
         self.add_pairs(run);
     }
 
     /// The route of a request. As in the router, a literal segment takes precedence over a parameter.
-    fn route(&self, request: &str) -> Option<&String> {
+    fn match_route(&self, request: &str) -> Option<&String> {
         // `{` sorts after the characters of literal segments.
         self.routes.keys().find(|route| {
             let mut segments = request.split('/');
@@ -91,12 +93,12 @@ impl CoverageReport {
             if step.verb.kind() == ActionKind::Request {
                 let name = keys["perform"].as_str().or(keys["operation"].as_str()).unwrap_or(step.verb.key());
                 let in_force: BTreeMap<_, _> = faults.iter().map(|(fault, _)| (fault.verb.key(), 1)).collect();
-                sum(self.pairs.entry(name.into()).or_default(), in_force);
+                add_counts(self.pairs.entry(name.into()).or_default(), in_force);
             } else if step.verb.is_fault()
                 && let Ok(lasts) = serde_json::from_value::<Span>(keys["for"].clone())
             {
                 faults.push((step, done.began_ms + lasts.ms()));
-                sum(&mut self.faults, [(step.verb.key(), 1)]);
+                add_counts(&mut self.faults, [(step.verb.key(), 1)]);
             }
         }
     }
@@ -113,11 +115,11 @@ fn may_end(step: &Step, fault: &Step) -> bool {
     }
 }
 
-fn sum(total: &mut Counts, counts: impl IntoIterator<Item = (impl Into<String>, u64)>) {
+fn add_counts(total: &mut Counts, counts: impl IntoIterator<Item = (impl Into<String>, u64)>) {
     counts.into_iter().for_each(|(name, count)| *total.entry(name.into()).or_default() += count);
 }
 
-fn share(part: u64, all: u64) -> String {
+fn format_share(part: u64, all: u64) -> String {
     format!("{part} of {all} ({}%)", part * 100 / all.max(1))
 }
 
@@ -133,21 +135,21 @@ impl fmt::Display for CoverageReport {
         ];
         for (title, counts) in groups.into_iter().filter(|(_, counts)| !counts.is_empty()) {
             let missed: Vec<_> = counts.keys().filter(|name| counts[*name] == 0).collect();
-            writeln!(f, "\n{title}: {}", share((counts.len() - missed.len()) as u64, counts.len() as u64))?;
+            writeln!(f, "\n{title}: {}", format_share((counts.len() - missed.len()) as u64, counts.len() as u64))?;
             for name in missed {
                 let how = if self.refusals.contains_key(name) { "only refused" } else { "not reached" };
                 writeln!(f, "  {how:<12}  {name}")?;
             }
         }
         let (reached, all) = (self.pairs.values().flatten().count(), self.pairs.len() * self.faults.len());
-        writeln!(f, "\npairs of operation and fault: {}", share(reached as u64, all as u64))?;
+        writeln!(f, "\npairs of operation and fault: {}", format_share(reached as u64, all as u64))?;
         for (operation, met) in self.pairs.iter().filter(|(_, met)| met.len() < self.faults.len()) {
             let missed: Vec<_> = self.faults.keys().filter(|fault| !met.contains_key(*fault)).cloned().collect();
             let missed = if met.is_empty() { "any fault".into() } else { missed.join(", ") };
             writeln!(f, "  {operation}: never during {missed}")?;
         }
         let all: u64 = self.verdicts.values().sum();
-        writeln!(f, "\ndefinite verdicts: {}", share(all - self.verdicts.get("either").unwrap_or(&0), all))?;
+        writeln!(f, "\ndefinite verdicts: {}", format_share(all - self.verdicts.get("either").unwrap_or(&0), all))?;
         for (name, count) in self.verdicts.iter().chain(&self.credentials).filter(|(_, count)| **count > 0) {
             writeln!(f, "  {count:>8}  {name}")?;
         }

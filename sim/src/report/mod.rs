@@ -6,9 +6,11 @@ mod screen;
 
 pub use coverage::CoverageReport;
 pub use record::{ActRecord, FailureRecord, NodeRecord, RunReport, SimulationRecord};
-pub use screen::Screen;
+pub use screen::TerminalReport;
 pub use symbolon_engine::report::{out, print_note};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{FailureRecord as Failed, SimulationRecord as Simulated, print_note as remark};
+pub use self::{
+    FailureRecord as Failed, SimulationRecord as Simulated, TerminalReport as Screen, print_note as remark,
+};

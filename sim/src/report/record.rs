@@ -6,7 +6,7 @@ use symbolon_engine::report::skipped;
 use crate::client::api::GossipStats;
 use crate::modes::live::{ActOutcome, NodeTraffic};
 use crate::numbers::milliseconds;
-use crate::plan::{Act, Plan, PlanItem};
+use crate::plan::{Plan, PlanEntry, PlanItem};
 use crate::runner::ActResult;
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -139,7 +139,7 @@ impl RunReport {
 
 impl ActRecord {
     /// Records a step or expectation of a live run.
-    pub fn of(outcome: &ActOutcome) -> ActRecord {
+    pub fn from_live(outcome: &ActOutcome) -> ActRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
         let (pass, elapsed_ms) = (outcome.saw.is_ok(), milliseconds(outcome.elapsed));
@@ -147,7 +147,7 @@ impl ActRecord {
     }
 
     /// Records a step or expectation of a simulated run.
-    pub fn simulated(act: &Act, done: &ActResult) -> ActRecord {
+    pub fn from_simulated(act: &PlanEntry, done: &ActResult) -> ActRecord {
         let (on, title) = match &act.what {
             PlanItem::Step(step) => (&step.on, step.verb.title()),
             PlanItem::Expect(expect) => (&expect.on, expect.title()),
@@ -167,7 +167,7 @@ impl ActRecord {
 
 impl NodeRecord {
     /// Builds a node's report from the measurements of the traffic steps and the node's gossip counters.
-    pub fn of(name: &str, traffic: &NodeTraffic, gossip: &GossipStats) -> NodeRecord {
+    pub fn from_stats(name: &str, traffic: &NodeTraffic, gossip: &GossipStats) -> NodeRecord {
         let due = gossip.skips + gossip.rounds;
         NodeRecord {
             name: name.into(),

@@ -10,13 +10,13 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::{ActRecord, NodeRecord, RunReport, out};
 use crate::modes::live::Progress;
-use crate::numbers::thousands;
+use crate::numbers::format_thousands;
 
 /// The interval between progress lines when standard output is not a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Prints readable text to standard output, or nothing if the output is JSON.
-pub struct Screen {
+pub struct TerminalReport {
     silent: bool,
     /// The error from writing to standard output, once a write has failed.
     write_error: Mutex<Option<io::Error>>,
@@ -24,9 +24,9 @@ pub struct Screen {
     last_progress: Mutex<Duration>,
 }
 
-impl Screen {
+impl TerminalReport {
     /// A screen that prints nothing if `silent`.
-    pub fn new(silent: bool) -> Screen {
+    pub fn new(silent: bool) -> TerminalReport {
         let terminal = Term::stdout().is_term() && !silent;
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
         if terminal {
@@ -35,27 +35,27 @@ impl Screen {
         let bar_style =
             ProgressStyle::with_template("      {bar:30.green/dim} {msg}").expect("the template is well formed");
         bar.set_style(bar_style.progress_chars("━━─"));
-        Screen { silent, write_error: Mutex::new(None), bar, last_progress: Mutex::new(Duration::ZERO) }
+        TerminalReport { silent, write_error: Mutex::new(None), bar, last_progress: Mutex::new(Duration::ZERO) }
     }
 
     /// Prints what is run, and the story of the plan.
-    pub fn story(&self, plan: &str, nodes: usize, world: &str, story: &str) {
-        self.line(&format!(
+    pub fn print_header(&self, plan: &str, nodes: usize, world: &str, story: &str) {
+        self.print_line(&format!(
             "\n  {}",
             style(format!("{plan} · {nodes} node{} · {world}", if nodes == 1 { "" } else { "s" })).bold()
         ));
-        self.line("");
+        self.print_line("");
         for line in story.lines() {
-            self.line(&format!("  {}", style(line).italic()));
+            self.print_line(&format!("  {}", style(line).italic()));
         }
     }
 
-    pub fn scene(&self, scene: &str) {
-        self.line(&format!("\n  {}", style(scene).cyan().bold()));
+    pub fn print_heading(&self, scene: &str) {
+        self.print_line(&format!("\n  {}", style(scene).cyan().bold()));
     }
 
     /// Prints one step or expectation, and its result.
-    pub fn act(&self, act: &ActRecord) {
+    pub fn print_step(&self, act: &ActRecord) {
         self.bar.finish_and_clear();
         let mark = match act.pass {
             true if act.skip_reason().is_some() => style("-").dim(),
@@ -63,8 +63,10 @@ impl Screen {
             false => style("✗").red().bold(),
         };
         let Some(at_ms) = act.at_ms else {
-            let ms = style(format!("{:>8} ms", milliseconds(act.elapsed_ms))).dim();
-            self.line(format!("  {mark} {ms}  {:<6} {:<34} {}", act.on, act.title, style(&act.saw).dim()).trim_end());
+            let ms = style(format!("{:>8} ms", format_ms(act.elapsed_ms))).dim();
+            self.print_line(
+                format!("  {mark} {ms}  {:<6} {:<34} {}", act.on, act.title, style(&act.saw).dim()).trim_end(),
+            );
             return;
         };
         let at = style(format!("{:>4}.{:03} s", at_ms / 1000, at_ms % 1000)).dim();
@@ -73,30 +75,30 @@ impl Screen {
             ms => format!("after {ms} ms"),
         };
         let saw = [after, act.saw.clone()].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ");
-        self.line(format!("  {mark} {at}  {:<11} {:<44} {}", act.on, act.title, style(saw).dim()).trim_end());
+        self.print_line(format!("  {mark} {at}  {:<11} {:<44} {}", act.on, act.title, style(saw).dim()).trim_end());
     }
 
-    pub fn figures(&self, nodes: &[NodeRecord]) {
-        self.scene("Statistics");
-        self.line(
+    pub fn print_statistics(&self, nodes: &[NodeRecord]) {
+        self.print_heading("Statistics");
+        self.print_line(
             &style(format!("    {:<6}{:<40}    {}", "", "   ── traffic ", "── gossip sent ")).dim().to_string(),
         );
-        self.line(&format!(
+        self.print_line(&format!(
             "    {:<6}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
             "", "requests", "success", "p50", "p99", "pushes", "bytes", "average", "skips", "skipped"
         ));
         for node in nodes {
             let success = 100.0 * node.successes as f64 / (node.requests.max(1)) as f64;
-            self.line(&format!(
+            self.print_line(&format!(
                 "    {:<6}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
                 node.name,
-                thousands(node.requests),
+                format_thousands(node.requests),
                 format!("{success:.1} %"),
                 format!("{:.1} ms", node.p50_ms),
                 format!("{:.1} ms", node.p99_ms),
                 node.pushes,
-                thousands(node.bytes_out),
-                format!("{} B", thousands(node.bytes_per_frame)),
+                format_thousands(node.bytes_out),
+                format!("{} B", format_thousands(node.bytes_per_frame)),
                 node.skips,
                 format!("{:.0} %", 100.0 * node.skip_rate),
             ));
@@ -104,34 +106,34 @@ impl Screen {
     }
 
     /// Prints the kind of failure and its cause.
-    pub fn failure(&self, record: &RunReport) {
-        self.line(&format!("\n  {} {}", style("FAILED:").red().bold(), record.failure_summary()));
-        record.cause().iter().for_each(|cause| self.line(&format!("        {cause}")));
+    pub fn print_failure(&self, record: &RunReport) {
+        self.print_line(&format!("\n  {} {}", style("FAILED:").red().bold(), record.failure_summary()));
+        record.cause().iter().for_each(|cause| self.print_line(&format!("        {cause}")));
     }
 
-    pub fn verdict(&self, record: &RunReport) {
+    pub fn print_result(&self, record: &RunReport) {
         let (pass, seconds, all) = (style("PASS").green().bold(), record.elapsed_ms / 1000.0, record.acts.len());
         match &record.simulated {
-            _ if !record.pass => self.failure(record),
-            None => self.line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
+            _ if !record.pass => self.print_failure(record),
+            None => self.print_line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
             Some(simulated) => {
                 let converged = simulated.converged_ms.map(|ms| format!("; converged {ms} ms after the heal"));
                 let converged = converged.unwrap_or_default();
-                self.line(&format!(
+                self.print_line(&format!(
                     "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{converged}"
                 ));
             }
         }
         if let Some(simulated) = &record.simulated {
-            self.line(
+            self.print_line(
                 &style(format!("        seed {}, trace {}", simulated.seed, simulated.trace)).dim().to_string(),
             );
         }
-        self.line("");
+        self.print_line("");
     }
 
-    /// Prints a line. A write error is stored until [`Screen::check`] returns it.
-    pub fn line(&self, line: &str) {
+    /// Prints a line. A write error is stored until [`TerminalReport::check_output`] returns it.
+    pub fn print_line(&self, line: &str) {
         let mut write_error = self.write_error.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.silent && write_error.is_none() {
             *write_error = writeln!(out(), "{line}").err();
@@ -143,29 +145,29 @@ impl Screen {
     ///
     /// # Errors
     /// Standard output could not be written, or its reader is gone.
-    pub fn check(&self) -> io::Result<()> {
+    pub fn check_output(&self) -> io::Result<()> {
         self.write_error.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)
     }
 }
 
-impl Progress for Screen {
+impl Progress for TerminalReport {
     fn tell(&self, elapsed: Duration, total: Duration, requests: u64, failures: u64) {
         let per_s = requests as f64 / elapsed.as_secs_f64().max(0.1);
         let (now, end) = (elapsed.as_secs(), total.as_secs());
         let message =
-            format!("{now} of {end} s   {} requests   {per_s:.0}/s   {failures} failed", thousands(requests));
+            format!("{now} of {end} s   {} requests   {per_s:.0}/s   {failures} failed", format_thousands(requests));
         self.bar.set_length(u64::try_from(total.as_millis()).unwrap_or(u64::MAX));
         self.bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
         let mut last_progress = self.last_progress.lock().expect("nobody panics while holding it");
         if self.bar.is_hidden() && elapsed >= *last_progress + PROGRESS_INTERVAL {
             *last_progress = elapsed;
-            self.line(&format!("              …  {message}"));
+            self.print_line(&format!("              …  {message}"));
         }
         self.bar.set_message(message);
     }
 }
 
 /// Formats milliseconds with one decimal below 100, and with none from 100 on.
-fn milliseconds(ms: f64) -> String {
-    if ms < 100.0 { format!("{ms:.1}") } else { thousands(ms.round() as u64) }
+fn format_ms(ms: f64) -> String {
+    if ms < 100.0 { format!("{ms:.1}") } else { format_thousands(ms.round() as u64) }
 }

@@ -16,7 +16,7 @@ use symbolon_core::wire::message::{self, DeltaPart, Message};
 
 use super::SimulatedCluster;
 use crate::checks::{Detectability, ForgedChange};
-use crate::environment::bytes;
+use crate::environment::random_bytes;
 use crate::plan::KeyedRng;
 
 const FORGERY_STREAM: u64 = 600;
@@ -61,7 +61,7 @@ pub struct ForgeryLog {
 
 impl ForgeryLog {
     /// Extends a scope name until it is unique, because a member may forge two changes in one millisecond.
-    pub fn unused(&mut self, mut scope: String) -> String {
+    pub fn unique_scope_name(&mut self, mut scope: String) -> String {
         while !self.scopes.insert(scope.clone()) {
             scope.push_str(", again");
         }
@@ -89,7 +89,7 @@ pub struct ForgerySpec {
 pub fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, claim: &ForgerySpec) {
     let attacker = cluster.member(node).keys.node();
     for to in 0..cluster.plan().nodes.len() {
-        if cluster.plan().invites(to) && cluster.member(to).keys.node() != attacker {
+        if cluster.plan().is_member(to) && cluster.member(to).keys.node() != attacker {
             send_forgery(cluster, node, to, claim);
         }
     }
@@ -104,7 +104,7 @@ pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, 
         return;
     };
     let key = CellId::of::<Scope>(claim.scope.as_str());
-    let nonce = bytes(next_rng(cluster));
+    let nonce = random_bytes(next_rng(cluster));
     cluster.run_mut().said.count += 1;
     let packet = Packet {
         purpose: Purpose::Sync,
@@ -114,7 +114,7 @@ pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, 
         incarnation: sender_view.identity.incarnation.0,
         sent: claim.sent,
         nonce,
-        body: message::encode(&message::Body::Message(Box::new(message_of(claim, &key, receiver_view)))),
+        body: message::encode(&message::Body::Message(Box::new(forged_message(claim, &key, receiver_view)))),
     };
     let sealed = attacker.envelope.seal(&attacker.crypto, &*signer, receiver.keys.kem_key(), &packet);
     let Ok(frame) = sealed else { return };
@@ -145,7 +145,7 @@ impl MemberSecrets {
 
 /// The smallest message that carries a forged change. Its digest and its vector are those of a node that holds nothing
 /// else, so that the receiver accepts it.
-fn message_of(claim: &ForgerySpec, key: &CellId, receiver_view: &View) -> Message {
+fn forged_message(claim: &ForgerySpec, key: &CellId, receiver_view: &View) -> Message {
     let scope = Scope { description: claim.description.clone() };
     let value = Value::of(&scope).expect("lies are short");
     let op = Op { dot: claim.replica.dot(claim.seq), hlc: Hlc::at(claim.stamp), value: Some(value) };

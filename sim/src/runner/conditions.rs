@@ -25,7 +25,7 @@ pub fn update(stage: &mut dyn SimulatedCluster) {
     }
     if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
         run.conditions.sampled_ms = at_ms;
-        serving::check(stage);
+        serving::check_serving(stage);
     }
 }
 
@@ -45,7 +45,7 @@ pub fn free_disk(stage: &mut dyn SimulatedCluster, node: usize) {
 }
 
 /// Runs an action that may read the record or change the faults.
-pub fn around(stage: &mut dyn SimulatedCluster, action: impl FnOnce(&mut dyn SimulatedCluster)) {
+pub fn with_fault_tracking(stage: &mut dyn SimulatedCluster, action: impl FnOnce(&mut dyn SimulatedCluster)) {
     update(stage);
     action(stage);
     update(stage);

@@ -7,7 +7,7 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::{Collection, View};
 use symbolon_engine::faults::LinkFaults;
 
-use super::Run;
+use super::RunState;
 use crate::checks::{DiskContinuity, MintedToken, Observation};
 use crate::coverage::Situation;
 use crate::model;
@@ -16,7 +16,7 @@ use crate::model;
 const AHEAD_MS: u64 = 1000;
 
 #[derive(Default)]
-pub(super) struct Tracker {
+pub(super) struct CoverageTracker {
     /// The nodes that have started.
     ids: BTreeMap<usize, NodeId>,
     /// When each node last dropped empty cells.
@@ -24,11 +24,17 @@ pub(super) struct Tracker {
     written: BTreeSet<Collection>,
 }
 
-impl Run {
-    pub(crate) fn cover(&mut self, at_ms: u64, node: usize, observation: &Observation<'_>, cut: &LinkFaults) {
-        let Run { coverage, tracker: Tracker { ids, dropped_ms, written }, .. } = self;
+impl RunState {
+    pub(crate) fn record_coverage(
+        &mut self,
+        at_ms: u64,
+        node: usize,
+        observation: &Observation<'_>,
+        cut: &LinkFaults,
+    ) {
+        let RunState { coverage, tracker: CoverageTracker { ids, dropped_ms, written }, .. } = self;
         if let Observation::Noted(fact) = observation {
-            coverage.note(fact);
+            coverage.record_event(fact);
         }
         match observation {
             Observation::Booted { view, disk } => {
@@ -38,13 +44,13 @@ impl Run {
             }
             Observation::Published { before, after, wall } => {
                 let is_ahead = wall.0 > self.conditions.calendar_ms(at_ms) + AHEAD_MS;
-                let has_purged = before.entries.mark() < after.entries.mark();
+                let has_purged = before.entries.purge_mark() < after.entries.purge_mark();
                 coverage.hit_if(Situation::PurgedAhead, has_purged && is_ahead);
-                coverage.hit_if(Situation::BehindPurgeMark, *wall < before.entries.mark());
+                coverage.hit_if(Situation::BehindPurgeMark, *wall < before.entries.purge_mark());
             }
             Observation::Noted(Fact::Dropped { .. }) => {
                 dropped_ms.insert(node, at_ms);
-                coverage.hit_if(Situation::DroppedWhileCut, cut.touches(node));
+                coverage.hit_if(Situation::DroppedWhileCut, cut.affects_node(node));
             }
             Observation::Noted(Fact::BrokenOff { from, after_ms, .. }) => {
                 let mut ends = dropped_ms.iter().filter(|(end, _)| **end == node || ids.get(end) == Some(from));
@@ -53,7 +59,7 @@ impl Run {
             Observation::Wrote(batch) => {
                 for (key, cell) in batch.cells() {
                     if cell.siblings().next().is_some() && written.insert(key.collection) {
-                        self.tally.add("collection", model::names::collection(key.collection));
+                        self.tally.increment("collection", model::names::collection_name(key.collection));
                     }
                 }
             }
@@ -62,9 +68,10 @@ impl Run {
     }
 
     /// Nodes do not report lookups, so one is inferred from an answer about a token whose key or client was unknown.
-    pub(super) fn cover_introspection(&mut self, token: &MintedToken, asked: &View) {
-        let knows_key = asked.token_keys.contains_key(&*token.kid) || asked.key_is_withdrawn(&token.kid);
-        let knows_client = asked.cells.iter().any(|(key, _)| *key.id == *token.client);
+    pub(super) fn cover_introspection(&mut self, token: &MintedToken, queried_view: &View) {
+        let knows_key =
+            queried_view.token_keys.contains_key(&*token.kid) || queried_view.key_is_withdrawn(&token.kid);
+        let knows_client = queried_view.cells.iter().any(|(key, _)| *key.id == *token.client);
         self.coverage.hit_if(Situation::PullOnMiss, !(knows_key && knows_client));
     }
 }

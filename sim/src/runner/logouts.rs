@@ -16,23 +16,23 @@ const MAX_BACKOFF_MS: u64 = 2 * 3_600_000;
 const MAX_OUTAGE_MS: u64 = 600_000;
 const POLL_MS: u64 = 500;
 
-pub fn await_delivery(stage: &mut dyn SimulatedCluster) {
-    let (run, now_ms) = (stage.run(), stage.at_ms());
+pub fn await_delivery(cluster: &mut dyn SimulatedCluster) {
+    let (run, now_ms) = (cluster.run(), cluster.at_ms());
     let reachable_ms = run.app_outages.end_ms().max(now_ms);
-    if !run.is_passing() || run.checks.outstanding().is_none() || reachable_ms - now_ms > MAX_OUTAGE_MS {
+    if !run.is_passing() || run.checks.pending_delivery().is_none() || reachable_ms - now_ms > MAX_OUTAGE_MS {
         return;
     }
-    let missing = (0..run.plan.nodes.len()).filter(|node| stage.view(*node).is_none() || !run.plan.heals(*node));
+    let missing = (0..run.plan.nodes.len()).filter(|node| cluster.view(*node).is_none() || !run.plan.heals(*node));
     let allowed_ms = BASE_MS + reachable_ms.min(MAX_BACKOFF_MS) + PER_MISSING_NODE_MS * missing.count() as u64;
-    while let Some((check, what)) = stage.run().checks.outstanding() {
-        let at_ms = stage.at_ms();
+    while let Some((check, what)) = cluster.run().checks.pending_delivery() {
+        let at_ms = cluster.at_ms();
         if at_ms >= reachable_ms + allowed_ms {
             let what = format!("{what}, although it has been reachable for {allowed_ms} ms");
-            return stage.run_mut().checks.fail(Failure { check, at_ms, node: None, what });
+            return cluster.run_mut().checks.record_failure(Failure { check, at_ms, node: None, what });
         }
-        if !stage.pass_until(at_ms + POLL_MS) {
+        if !cluster.pass_until(at_ms + POLL_MS) {
             return;
         }
     }
-    stage.run_mut().coverage.hit(Situation::LogoutRetried);
+    cluster.run_mut().coverage.hit(Situation::LogoutRetried);
 }

@@ -16,7 +16,7 @@ pub(crate) mod phases;
 mod probes;
 pub(crate) mod recording;
 pub(crate) mod recovery;
-mod request;
+pub(crate) mod request;
 pub(crate) mod responses;
 pub(crate) mod scheduler;
 pub(crate) mod serving;
@@ -33,10 +33,10 @@ use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_engine::Counts;
+use symbolon_engine::WorkCounts;
 
 use self::byzantine::{ForgedFrame, ForgeryLog, MemberSecrets};
-pub use self::names::{Issued, NameBindings};
+pub use self::names::{IssuedCredential, NameBindings};
 pub use self::nodes::{FaultEnd, Links, Nodes};
 pub use self::outages::AppOutages;
 pub use self::phases::Verdict;
@@ -46,22 +46,22 @@ use self::snapshot::ViewSnapshot;
 use crate::checks::{Checks, MintedToken, Observation};
 use crate::client::Admission;
 use crate::coverage::{Coverage, Tally};
-use crate::environment::conditions::{Conditions, NodeFaults};
+use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::Recorder;
 use crate::model::IntrospectionResult;
 use crate::plan::{KeyedRng, Plan};
 use crate::workload::Workload;
 
 /// The run state that all simulated modes share.
-pub struct Run {
+pub struct RunState {
     pub plan: Arc<Plan>,
     pub chance: KeyedRng,
     pub script: scheduler::PlanProgress,
     pub checks: Checks,
-    pub conditions: Conditions,
+    pub conditions: FaultConditions,
     pub serving: serving::ServingCheck,
     pub names: NameBindings,
-    pub targets: targets::Targets,
+    pub targets: targets::StepTargets,
     pub app_outages: AppOutages,
     /// All tokens that were issued. `named` gives the index of the token that a name of the plan stands for.
     pub tokens: Vec<MintedToken>,
@@ -70,12 +70,12 @@ pub struct Run {
     pub judgements: Vec<IntrospectionResult>,
     pub open: BTreeMap<u64, responses::PendingCall>,
     pub calls: u64,
-    pub counts: Counts,
+    pub counts: WorkCounts,
     pub said: ForgeryLog,
     pub coverage: Coverage,
     /// What the run exercised: routes, collections, credentials and so on.
     pub tally: Tally,
-    tracker: coverage::Tracker,
+    tracker: coverage::CoverageTracker,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -86,8 +86,8 @@ pub struct Run {
 /// A simulated cluster. It extends [`Nodes`] with the time, state access and recording that plans and checks need.
 pub trait SimulatedCluster: Nodes {
     /// The run state that all simulated modes share.
-    fn run(&self) -> &Run;
-    fn run_mut(&mut self) -> &mut Run;
+    fn run(&self) -> &RunState;
+    fn run_mut(&mut self) -> &mut RunState;
     /// Passes an observation at this node to all checks.
     fn see(&mut self, node: usize, observation: &Observation<'_>);
     /// The recorder of the history, if there is one.
@@ -165,29 +165,29 @@ impl dyn SimulatedCluster + '_ {
     }
 }
 
-impl Run {
+impl RunState {
     /// The state of a run that has not begun.
-    pub fn new(plan: &Plan) -> Run {
-        let mut run = Run {
+    pub fn new(plan: &Plan) -> RunState {
+        let mut run = RunState {
             plan: Arc::new(plan.clone()),
-            chance: KeyedRng::of(plan.seed, 50),
+            chance: KeyedRng::new(plan.seed, 50),
             script: scheduler::PlanProgress::default(),
             checks: Checks::new(plan),
-            conditions: Conditions::new(plan),
+            conditions: FaultConditions::new(plan),
             serving: serving::ServingCheck::new(plan),
             names: NameBindings::default(),
             app_outages: AppOutages::default(),
-            targets: targets::Targets::default(),
+            targets: targets::StepTargets::default(),
             tokens: Vec::new(),
             named: BTreeMap::new(),
             judgements: Vec::new(),
             open: BTreeMap::new(),
             calls: 0,
-            counts: Counts::default(),
+            counts: WorkCounts::default(),
             said: ForgeryLog::default(),
             coverage: Coverage::default(),
             tally: Tally::default(),
-            tracker: coverage::Tracker::default(),
+            tracker: coverage::CoverageTracker::default(),
             recorder: None,
             healed: false,
             trouble: None,

@@ -21,13 +21,13 @@ pub struct NameBindings {
     ids: BTreeMap<String, String>,
     /// All clients by their ids.
     pub clients: BTreeMap<String, Client>,
-    pub tokens: BTreeMap<String, Issued>,
+    pub tokens: BTreeMap<String, IssuedCredential>,
     pub sessions: BTreeMap<String, Session>,
     /// The user of each session, by the session's name.
     pub users: BTreeMap<String, String>,
-    pub codes: BTreeMap<String, Issued>,
+    pub codes: BTreeMap<String, IssuedCredential>,
     /// The latest refresh tokens from each code: that of the app, and that of a thief who has a copy.
-    pub refreshes: BTreeMap<String, (Issued, Option<String>)>,
+    pub refreshes: BTreeMap<String, (IssuedCredential, Option<String>)>,
     /// The codes of each device, with the id of its client.
     pub devices: BTreeMap<String, (String, DeviceCodes)>,
     pub links: BTreeMap<String, PasswordLink>,
@@ -53,7 +53,7 @@ pub struct NameBindings {
 
 /// A token or a code, and the id of the client that got it.
 #[derive(Clone, Debug)]
-pub struct Issued {
+pub struct IssuedCredential {
     pub value: String,
     pub client: String,
 }
@@ -64,12 +64,12 @@ impl NameBindings {
     }
 
     /// The client that got a token.
-    pub fn owner(&self, token: &str) -> Option<&Client> {
+    pub fn token_client(&self, token: &str) -> Option<&Client> {
         self.clients.get(&self.tokens.get(token)?.client)
     }
 
     /// The kind of object that a step lacks, for a step that cannot make its call.
-    pub fn missing(&self, action: &StepAction) -> &'static str {
+    pub fn missing_object_kind(&self, action: &StepAction) -> &'static str {
         let is_missing = |kind, name| match kind {
             "client" => self.client(name).is_none(),
             "token" => !self.tokens.contains_key(name),
@@ -87,7 +87,7 @@ impl NameBindings {
     }
 
     /// Records that a client of this name was registered.
-    pub fn created(&mut self, name: String, result: &CallResult) {
+    pub fn record_client(&mut self, name: String, result: &CallResult) {
         if let CallResult::Client(client) = result {
             self.ids.insert(name, client.id.clone());
             self.clients.insert(client.id.clone(), client.clone());
@@ -95,7 +95,7 @@ impl NameBindings {
     }
 
     /// Records that a user has signed in. The session may have a name.
-    pub fn signed_in(&mut self, name: Option<String>, user: String, result: &CallResult) {
+    pub fn record_sign_in(&mut self, name: Option<String>, user: String, result: &CallResult) {
         if let (Some(name), CallResult::Session(session)) = (name, result) {
             self.sessions.insert(name.clone(), session.clone());
             self.users.insert(name, user);
@@ -104,7 +104,7 @@ impl NameBindings {
 
     /// Notes that a password link was used on this node. Returns true if it was used on another node too, because one
     /// node had not learned of the other's use in time.
-    pub fn was_used(&mut self, link: &PasswordLink, node: usize) -> bool {
+    pub fn record_link_use(&mut self, link: &PasswordLink, node: usize) -> bool {
         *self.used_links.entry(link.value.clone()).or_insert(node) != node
     }
 }

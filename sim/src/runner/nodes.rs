@@ -1,5 +1,5 @@
-//! The interface through which steps act on nodes. Simulated nodes and real processes both implement it, so each
-//! action is written only once.
+//! The interface through which scenario steps control nodes and inject faults. Simulated nodes and real processes
+//! both implement it, so each action is written only once.
 
 use super::{SimulatedCluster, scheduler};
 use crate::plan::action::{LostSecret, TrustFile};
@@ -26,7 +26,7 @@ pub trait Nodes {
     /// Skips the current step, because its target does not exist or its node is down.
     fn skip(&mut self, why: &str) {
         match self.stage() {
-            Some(stage) => scheduler::skip(stage, why),
+            Some(stage) => scheduler::skip_step(stage, why),
             None => self.refuse(why),
         }
     }
@@ -118,7 +118,7 @@ pub trait Nodes {
 
 impl dyn Nodes + '_ {
     /// Schedules the end of a fault that lasts this long. If `lasts` is `None`, nothing is scheduled.
-    pub fn after(&mut self, lasts: Option<Span>, end: impl FnOnce(&mut dyn Nodes) + Send + 'static) {
+    pub fn schedule_fault_end(&mut self, lasts: Option<Span>, end: impl FnOnce(&mut dyn Nodes) + Send + 'static) {
         if let Some(lasts) = lasts {
             self.schedule(lasts, Box::new(end));
         }

@@ -9,19 +9,19 @@ use crate::plan::action::StepAction;
 
 /// A request, as in `{"verb": "token", "arguments": {"token": "t1", "client": "shop"}}`. The arguments are the step's
 /// `do` table.
-pub fn input(verb: &StepAction) -> Value {
-    let mut arguments: Map<String, Value> = match serde_json::to_value(verb) {
+pub fn request_json(action: &StepAction) -> Value {
+    let mut arguments: Map<String, Value> = match serde_json::to_value(action) {
         Ok(Value::Object(table)) => table,
         _ => Map::new(),
     };
     arguments.retain(|_, value| !value.is_null());
-    json!({ "verb": verb.key(), "arguments": arguments })
+    json!({ "verb": action.key(), "arguments": arguments })
 }
 
 /// A response, as `{"ok": true, "result": …}` or `{"ok": false, "error": "…"}`. A result names the kinds of
 /// credentials that were issued, and never contains their values.
-pub fn output(recorder: &Recorder, heard: &Result<CallResult, String>) -> Value {
-    let result = match heard {
+pub fn response_json(recorder: &Recorder, response: &Result<CallResult, String>) -> Value {
+    let result = match response {
         Err(error) | Ok(CallResult::Errand(Err(error))) => {
             let error: String = recorder.translate(error).chars().take(MAX_TEXT_CHARS).collect();
             return json!({ "ok": false, "error": error });

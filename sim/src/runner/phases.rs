@@ -8,13 +8,13 @@ use std::sync::Arc;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{CellId, View};
 use symbolon_core::time::Now;
-use symbolon_engine::Counts;
-use symbolon_engine::history::Details;
+use symbolon_engine::WorkCounts;
+use symbolon_engine::history::RunDetails;
 
 use super::scheduler::ActResult;
 use super::targets::StepCounts;
-use super::{Run, SimulatedCluster, logouts, node_snapshot, recovery, serving};
-use crate::active_mutant::{ActiveMutant, plant};
+use super::{RunState, SimulatedCluster, logouts, node_snapshot, recovery, serving};
+use crate::active_mutant::{ActiveMutant, activate_mutant};
 use crate::checks::{Failure, FinalState, IdleTraffic, RunEnd, same_entries};
 use crate::coverage::{Coverage, Tally};
 use crate::history::{History, HistoryEvent};
@@ -27,7 +27,7 @@ pub struct Verdict {
     pub failure: Option<Failure>,
     pub trace: [u8; 32],
     /// The counters of the run: events, calls, faults, delivered frames and so on.
-    pub counts: Counts,
+    pub counts: WorkCounts,
     /// The time from the heal until the nodes agreed.
     pub converged_ms: Option<u64>,
     /// The results of the acts that were reached.
@@ -42,7 +42,7 @@ pub struct Verdict {
     /// The history of the run, if it was recorded.
     pub history: Option<Box<History>>,
     /// Node states, disk writes and client operations, if the run was inspected.
-    pub details: Details,
+    pub details: RunDetails,
 }
 
 /// How long the operations that are in progress when the faults end may delay the final checks.
@@ -53,10 +53,13 @@ type NodeSnapshot = (usize, Arc<View>, Now);
 
 /// Runs all phases with an optional mutant. A panic in the core is a failed assertion, and is reported as a failure.
 /// Also returns the time from the heal to convergence, if the nodes converged.
-pub fn play(cluster: &mut dyn SimulatedCluster, mutant: Option<ActiveMutant>) -> (Option<u64>, Option<Failure>) {
-    plant(mutant);
+pub fn run_all_phases(
+    cluster: &mut dyn SimulatedCluster,
+    mutant: Option<ActiveMutant>,
+) -> (Option<u64>, Option<Failure>) {
+    activate_mutant(mutant);
     let outcome = catch_unwind(AssertUnwindSafe(|| cluster.storm().then(|| run_after_heal(cluster)).flatten()));
-    plant(None);
+    activate_mutant(None);
     let (converged_ms, panicked) = match outcome {
         Ok(converged_ms) => (converged_ms, None),
         Err(panic) => (None, Some(panic_message(&*panic))),
@@ -71,11 +74,15 @@ pub fn play(cluster: &mut dyn SimulatedCluster, mutant: Option<ActiveMutant>) ->
     (converged_ms, failure)
 }
 
-pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Failure>), trace: [u8; 32]) -> Verdict {
+pub fn build_verdict(
+    run: &mut RunState,
+    (converged_ms, failure): (Option<u64>, Option<Failure>),
+    trace: [u8; 32],
+) -> Verdict {
     let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();
     let history = run.recorder.take().map(|mut recorder| {
         if let Some(failure) = &failure {
-            recorder.failed(failure);
+            recorder.record_failure(failure);
         }
         Box::new(recorder.finish())
     });
@@ -105,7 +112,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// to agree, if they did.
 fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     let converged_ms = await_convergence(cluster)?;
-    let (healed, stood_ms) = (snapshots(cluster), cluster.at_ms());
+    let (healed, stood_ms) = (member_snapshots(cluster), cluster.at_ms());
     cluster.run_mut().checks.mark_final_state();
     let quiet = measure_idle_traffic(cluster, &healed)?;
     run_final_checks(cluster, &healed, stood_ms, converged_ms, quiet);
@@ -118,7 +125,7 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
 /// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
 fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> {
     let healed_ms = cluster.at_ms();
-    let cells = snapshots(cluster).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
+    let cells = member_snapshots(cluster).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
     let settle_ms = cluster.plan().settle_ms() + cluster.plan().transfer_ms(cells);
     let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::INTERVAL_MS);
     while cluster.at_ms() < end_ms {
@@ -127,12 +134,13 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> 
         }
         if cluster.at_ms() >= operator_ms {
             operator_ms += recovery::INTERVAL_MS;
-            recovery::intervene(cluster);
+            recovery::run_needed_command(cluster);
         }
         // The check `serving` decides whether a node may wait for its clock to settle.
         let may_settle = cluster.run().conditions.has_clock_fault_since(0)
             && cluster.at_ms() <= healed_ms + serving::CLOCK_SETTLING_MS;
-        if may_settle && members(cluster).any(|node| recovery::reports(cluster, node, "clock_")) {
+        if may_settle && converging_members(cluster).any(|node| recovery::has_unready_reason(cluster, node, "clock_"))
+        {
             end_ms = cluster.at_ms() + settle_ms;
         }
         if cluster.run().open.values().any(|call| matches!(call.verb, StepAction::Perform(_)))
@@ -141,7 +149,7 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> 
             end_ms = cluster.at_ms() + settle_ms;
         } else if has_converged(cluster) {
             let after_ms = cluster.at_ms() - healed_ms;
-            cluster.with_recorder(|recorder| recorder.entry(None, HistoryEvent::Converged { after_ms }));
+            cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Converged { after_ms }));
             return Some(Some(after_ms));
         }
     }
@@ -161,8 +169,9 @@ fn measure_idle_traffic(cluster: &mut dyn SimulatedCluster, healed: &[NodeSnapsh
     }
     let after = traffic_counts(cluster, healed);
     let traffic = IdleTraffic { span_ms: 2 * beat_ms, asked: after.0 - before.0, delivered: after.1 - before.1 };
-    let is_unchanged =
-        |now: &View, view: &View| now.cells.vector() == view.cells.vector() && versions(now) == versions(view);
+    let is_unchanged = |now: &View, view: &View| {
+        now.cells.vector() == view.cells.vector() && record_versions(now) == record_versions(view)
+    };
     let unchanged =
         healed.iter().all(|(node, view, _)| cluster.view(*node).is_some_and(|now| is_unchanged(&now, view)));
     Some(unchanged.then_some(traffic))
@@ -196,39 +205,40 @@ fn run_final_checks(
     let (at_ms, run) = (cluster.at_ms(), cluster.run_mut());
     let quiet = quiet.filter(|_| converged_ms.is_some());
     let end = RunEnd { at_ms, plan: &run.plan, nodes: &nodes, tokens: &run.tokens, stood_ms, converged_ms, quiet };
-    run.checks.end(&end);
+    run.checks.check_final_state(&end);
 }
 
 /// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
-pub(super) fn members(cluster: &dyn SimulatedCluster) -> impl Iterator<Item = usize> {
+pub(super) fn converging_members(cluster: &dyn SimulatedCluster) -> impl Iterator<Item = usize> {
     let plan = cluster.plan();
     (0..plan.nodes.len())
-        .filter(move |node| plan.heals(*node) && plan.invites(*node) && cluster.incarnation(*node) > 0)
+        .filter(move |node| plan.heals(*node) && plan.is_member(*node) && cluster.incarnation(*node) > 0)
 }
 
-fn snapshots(cluster: &dyn SimulatedCluster) -> Vec<NodeSnapshot> {
-    members(cluster).filter_map(|node| Some((node, cluster.view(node)?, cluster.now(node)))).collect()
+fn member_snapshots(cluster: &dyn SimulatedCluster) -> Vec<NodeSnapshot> {
+    converging_members(cluster).filter_map(|node| Some((node, cluster.view(node)?, cluster.now(node)))).collect()
 }
 
 /// Whether all healed members hold the same state, are ready to serve, and have no write under way.
 pub fn has_converged(cluster: &dyn SimulatedCluster) -> bool {
-    let nodes = snapshots(cluster);
+    let nodes = member_snapshots(cluster);
     let in_doubt = &cluster.run().said.in_doubt;
-    nodes.len() == members(cluster).count()
+    nodes.len() == converging_members(cluster).count()
         && nodes.iter().all(|(node, view, _)| view.readiness.is_ready() && cluster.disk_is_idle(*node))
         && nodes.windows(2).all(|pair| same_undisputed_state(&pair[0].1, &pair[1].1, in_doubt))
 }
 
 /// Describes the result of a run in the names of the plan.
 pub fn logical_outcome(cluster: &dyn SimulatedCluster) -> LogicalOutcome {
-    let healed = snapshots(cluster);
+    let healed = member_snapshots(cluster);
     let run = cluster.run();
-    let meaning = healed.first().map(|(node, view, _)| LogicalState::of(&node_snapshot(cluster, *node, view), run));
+    let meaning =
+        healed.first().map(|(node, view, _)| LogicalState::from_snapshot(&node_snapshot(cluster, *node, view), run));
     LogicalOutcome { meaning: meaning.unwrap_or_default(), judgements: run.judgements.clone() }
 }
 
 /// The version of each node record that a view holds, with the id of its node.
-fn versions(view: &View) -> Vec<(NodeId, u64)> {
+fn record_versions(view: &View) -> Vec<(NodeId, u64)> {
     view.nodes.values().map(|record| (record.node, record.version)).collect()
 }
 
@@ -253,7 +263,7 @@ fn same_except_cells(one: &View, other: &View) -> bool {
     let wrapping = |view: &View| view.wrapping.keys.iter().map(|key| key.id).collect::<Vec<_>>();
     one.cells.vector() == other.cells.vector()
         && same_entries(one, other)
-        && versions(one) == versions(other)
+        && record_versions(one) == record_versions(other)
         && one.token_keys.keys().eq(other.token_keys.keys())
         && wrapping(one) == wrapping(other)
 }

@@ -7,7 +7,7 @@ use crate::plan::Span;
 use crate::workload::{self, ProbedNode};
 
 /// How often responses are checked and nodes are probed.
-const TICK: Span = Span::of_ms(100);
+const TICK: Span = Span::from_ms(100);
 
 /// Starts the periodic checks, unless they are running.
 pub(super) fn start(cluster: &mut dyn SimulatedCluster) {
@@ -31,7 +31,7 @@ fn tick(nodes: &mut dyn Nodes) {
         Ok(()) => cluster.schedule(TICK, Box::new(tick)),
         Err((node, (check, what))) => {
             let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };
-            cluster.run_mut().checks.fail(failure);
+            cluster.run_mut().checks.record_failure(failure);
         }
     }
 }

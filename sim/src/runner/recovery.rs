@@ -11,89 +11,94 @@ use crate::plan::action::{AcceptClock, AcceptDatabase, ResumeNode, StepAction, T
 pub(super) const INTERVAL_MS: u64 = 1000;
 
 /// Reports a step of a recovery to the checks, if the world has any.
-pub fn observe(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
-    if let Some(stage) = nodes.stage() {
-        stage.see(node, &Observation::Recovery(step));
+pub fn report_recovery_step(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
+    if let Some(cluster) = nodes.stage() {
+        cluster.see(node, &Observation::Recovery(step));
     }
 }
 
 /// Runs the command that accepts the database of a node.
-pub fn accept(nodes: &mut dyn Nodes, node: usize) {
-    observe(nodes, node, RecoveryStep::Accepting);
-    nodes.stage().into_iter().for_each(|stage| stage.run_mut().serving.end_wait(node));
+pub fn accept_database(nodes: &mut dyn Nodes, node: usize) {
+    report_recovery_step(nodes, node, RecoveryStep::Accepting);
+    nodes.stage().into_iter().for_each(|cluster| cluster.run_mut().serving.end_wait(node));
     nodes.accept_database(node);
 }
 
 /// Runs the command that accepts the clock of a node.
 pub fn accept_clock(nodes: &mut dyn Nodes, node: usize) {
-    observe(nodes, node, RecoveryStep::AcceptingClock);
+    report_recovery_step(nodes, node, RecoveryStep::AcceptingClock);
     nodes.accept_clock(node);
 }
 
 /// Runs the command that ends a node's wait for its peers, or for all but one.
-pub fn resume(stage: &mut dyn SimulatedCluster, node: usize, from: Option<&str>) {
-    let peer = from.and_then(|name| stage.plan().place(name)).map(|peer| stage.member(peer).keys.node().to_string());
-    stage.run_mut().serving.end_wait(node);
-    stage.resume_node(node, peer);
+pub fn run_resume_command(cluster: &mut dyn SimulatedCluster, node: usize, from: Option<&str>) {
+    let peer = from
+        .and_then(|name| cluster.plan().node_index(name))
+        .map(|peer| cluster.member(peer).keys.node().to_string());
+    cluster.run_mut().serving.end_wait(node);
+    cluster.resume_node(node, peer);
 }
 
 /// Whether the node is not ready for a reason with this prefix.
-pub(super) fn reports(stage: &dyn SimulatedCluster, node: usize, reason: &str) -> bool {
-    stage.view(node).is_some_and(|view| view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason)))
+pub(super) fn has_unready_reason(cluster: &dyn SimulatedCluster, node: usize, reason: &str) -> bool {
+    cluster.view(node).is_some_and(|view| view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason)))
 }
 
 /// Runs one command, if the cluster cannot recover without it.
-pub(super) fn intervene(stage: &mut dyn SimulatedCluster) {
+pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
     let is_outdated = |node: &usize| {
-        stage.run().serving.excludes_older
-            && stage.view(*node).is_some_and(|view| !view.config.without.capabilities.is_empty())
+        cluster.run().serving.excludes_older
+            && cluster.view(*node).is_some_and(|view| !view.config.without.capabilities.is_empty())
     };
-    let outdated = phases::members(stage).find(is_outdated);
+    let outdated = phases::converging_members(cluster).find(is_outdated);
     if let Some(node) = outdated {
-        return conditions::around(stage, |stage| {
-            stage.kill(node);
-            stage.upgrade(node);
-            stage.start(node);
+        return conditions::with_fault_tracking(cluster, |cluster| {
+            cluster.kill(node);
+            cluster.upgrade(node);
+            cluster.start(node);
         });
     }
-    let needed = phases::members(stage).find_map(|node| Some((node, needed_command(stage, node)?)));
+    let needed = phases::converging_members(cluster).find_map(|node| Some((node, needed_command(cluster, node)?)));
     match needed {
         Some((node, verb @ StepAction::AcceptClock(_))) => {
             // `--accept-clock` is an option of `serve`, so it requires a restart.
-            conditions::around(stage, |stage| {
-                stage.kill(node);
-                stage.start(node);
+            conditions::with_fault_tracking(cluster, |cluster| {
+                cluster.kill(node);
+                cluster.start(node);
             });
             let accept = move |nodes: &mut dyn Nodes| {
-                nodes.stage().into_iter().for_each(|stage| steps::step(stage, &[node], &verb))
+                nodes.stage().into_iter().for_each(|cluster| steps::start_step(cluster, &[node], &verb))
             };
-            stage.schedule(Span::of_ms(INTERVAL_MS / 4), Box::new(accept));
+            cluster.schedule(Span::from_ms(INTERVAL_MS / 4), Box::new(accept));
         }
-        Some((node, verb)) => steps::step(stage, &[node], &verb),
+        Some((node, verb)) => steps::start_step(cluster, &[node], &verb),
         None => {}
     }
 }
 
-fn needed_command(stage: &dyn SimulatedCluster, node: usize) -> Option<StepAction> {
-    let (serving, size) = (&stage.run().serving, stage.view(node)?.pinned.len() + 1);
-    let members: Vec<usize> = phases::members(stage).collect();
-    let intact: Vec<usize> = members.iter().copied().filter(|it| !reports(stage, *it, "unconfirmed")).collect();
-    let is_damaged = |it: usize| serving.was_far_ahead(it) && reports(stage, it, "clock_behind");
+fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAction> {
+    let (serving, size) = (&cluster.run().serving, cluster.view(node)?.pinned.len() + 1);
+    let members: Vec<usize> = phases::converging_members(cluster).collect();
+    let intact: Vec<usize> =
+        members.iter().copied().filter(|it| !has_unready_reason(cluster, *it, "unconfirmed")).collect();
+    let is_damaged = |it: usize| serving.was_far_ahead(it) && has_unready_reason(cluster, it, "clock_behind");
     if is_damaged(node) && (members.len() * 2 <= size || intact.iter().all(|it| is_damaged(*it))) {
         return Some(AcceptClock { yes: TrueFlag }.into());
     }
     let Some(source) = intact.first() else {
-        return stage
+        return cluster
             .plan()
             .steps()
             .any(|step| step.verb.loses_data())
             .then(|| AcceptDatabase { yes: TrueFlag }.into());
     };
     if !intact.contains(&node) {
-        let from = Some(stage.plan().nodes[*source].clone());
-        let is_stuck = serving.is_on_new_machine(node) && members.len() < size && !reports(stage, *source, "");
+        let from = Some(cluster.plan().nodes[*source].clone());
+        let is_stuck =
+            serving.is_on_new_machine(node) && members.len() < size && !has_unready_reason(cluster, *source, "");
         return is_stuck.then(|| ResumeNode { yes: TrueFlag, from }.into());
     }
-    let are_absent = intact.iter().all(|it| serving.may_be_absent(*it) && reports(stage, *it, "long_absence"));
+    let are_absent =
+        intact.iter().all(|it| serving.may_be_absent(*it) && has_unready_reason(cluster, *it, "long_absence"));
     (are_absent && intact.len() * 2 <= size).then(|| ResumeNode { yes: TrueFlag, from: None }.into())
 }

@@ -43,7 +43,7 @@ type CallFuture = Pin<Box<dyn Future<Output = Result<CallResult>> + Send>>;
 pub type BindNamesFn = Box<dyn FnOnce(&mut NameBindings, &CallResult) + Send>;
 
 impl StepRequest {
-    /// Builds a call from its data, in both forms: as questions to a bare replica, and as HTTP requests.
+    /// Builds a call from its data, in both forms: as core requests to a bare replica, and as HTTP requests.
     pub fn new<D, Q, R>(
         data: D,
         questions: impl FnOnce(ReplicaClient, D) -> Q + Send + 'static,
@@ -61,7 +61,7 @@ impl StepRequest {
     }
 
     /// A call in which an administrator changes something. Its only result is success or an error.
-    pub fn operator<T, E: Error + Send + Sync + 'static>(
+    pub fn admin_change<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         method: Method,
         path: impl Into<String>,
@@ -79,7 +79,7 @@ impl StepRequest {
         order: AdminRequest,
     ) -> StepRequest {
         let questions: CoreCall =
-            Box::new(move |replica| Box::pin(async move { to_result(replica.ask(question).await?) }));
+            Box::new(move |replica| Box::pin(async move { to_result(replica.try_request(question).await?) }));
         StepRequest {
             call: Call::Other,
             questions,
@@ -89,23 +89,24 @@ impl StepRequest {
     }
 
     /// A call in which an app posts this form to the token endpoint, to get tokens for a user.
-    pub fn tokens(client: &Client, form: Vec<(&'static str, &str)>) -> StepRequest {
+    pub fn token_request(client: &Client, form: Vec<(&'static str, &str)>) -> StepRequest {
         type Request = (Client, Vec<(&'static str, String)>);
-        fn form_of((_, form): &Request) -> Vec<(&str, &str)> {
+        fn borrow_form((_, form): &Request) -> Vec<(&str, &str)> {
             form.iter().map(|(name, value)| (*name, value.as_str())).collect()
         }
         let form = form.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
         StepRequest::new(
             (client.clone(), form),
             |replica, request: Request| async move {
-                let reply = replica.ask(IssueToken(client_request(&request.0, form_of(&request)))).await?.sign();
+                let reply =
+                    replica.try_request(IssueToken(client_request(&request.0, borrow_form(&request)))).await?.sign();
                 Ok(CallResult::Tokens {
                     access: reply.access_token,
                     refresh: reply.refresh_token,
                     id: reply.id_token,
                 })
             },
-            |api, request: Request| async move { api.tokens(&request.0, form_of(&request)).await },
+            |api, request: Request| async move { api.request_user_tokens(&request.0, borrow_form(&request)).await },
         )
     }
 
@@ -120,7 +121,7 @@ impl StepRequest {
     }
 
     /// Splits the call into its description for checks, its two forms, and the function that binds names to its result.
-    pub fn parts(self) -> (Call, CoreCall, HttpCall, BindNamesFn) {
+    pub fn into_parts(self) -> (Call, CoreCall, HttpCall, BindNamesFn) {
         (self.call, self.questions, self.requests, self.bind_names)
     }
 }

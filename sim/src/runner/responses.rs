@@ -9,7 +9,7 @@ use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
 use super::request::BindNamesFn;
-use super::{Run, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
+use super::{RunState, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
 use crate::checks::{MintedToken, Moment, Observation, is_missing_changes};
 use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
@@ -59,7 +59,7 @@ impl PendingCall {
             node,
             verb: verb.clone(),
             act: cluster.run().script.next,
-            step: cluster.recorder().and_then(|recorder| recorder.last_asked()),
+            step: cluster.recorder().and_then(|recorder| recorder.last_requested()),
             call,
             bind_names: Some(learn),
             asked_ms: cluster.at_ms(),
@@ -77,17 +77,17 @@ fn introspection_target(
     Introspect { token, by }: &Introspect,
 ) -> Option<(usize, bool)> {
     let run = cluster.run();
-    let owner = run.names.owner(token)?;
+    let owner = run.names.token_client(token)?;
     let by = by.as_ref().map_or(Some(owner), |by| run.names.client(by))?;
     let may_know = by.id == owner.id || by.audits;
     Some((*run.named.get(token)?, may_know))
 }
 
 /// Registers a call that is made now. Returns its number.
-pub fn begin(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
+pub fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
     let number = cluster.run_mut().next_call_number();
     cluster.with_recorder(|recorder| {
-        recorder.operation_began(number, pending.node, || operations::input(&pending.verb))
+        recorder.operation_began(number, pending.node, || operations::request_json(&pending.verb))
     });
     cluster.run_mut().open.insert(number, pending);
     scheduler::register_call(cluster, number);
@@ -99,18 +99,18 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
     cluster.with_recorder(|recorder| {
-        recorder.operation_returned(number, |recorder| operations::output(recorder, &result))
+        recorder.operation_returned(number, |recorder| operations::response_json(recorder, &result))
     });
-    cluster.with_recorder(|recorder| recorder.resume(pending.step));
+    cluster.with_recorder(|recorder| recorder.resume_step(pending.step));
     let succeeded = result.is_ok();
     if let Err(why) = &result {
-        let (at_ms, Run { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
-        checks.rejected(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
+        let (at_ms, RunState { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
+        checks.observe_rejection(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
     }
     match &result {
         Ok(result) => {
             if let Call::PasswordLink(PasswordLinkCall::Use { link, .. }) = &pending.call
-                && cluster.run_mut().names.was_used(link, pending.node)
+                && cluster.run_mut().names.record_link_use(link, pending.node)
             {
                 cluster.run_mut().coverage.hit(Situation::LinkUsedApart);
             }
@@ -128,7 +128,7 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
         Err(why) if is_awaited => cluster.refuse(why),
         Err(why) => {
             cluster.with_recorder(|recorder| {
-                recorder.resume(pending.step);
+                recorder.resume_step(pending.step);
                 recorder.no_effect(why);
             });
             cluster.run_mut().script.refused_unawaited.insert(pending.act, why.clone());
@@ -139,7 +139,7 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
             on_token_issued(cluster, pending.node, &token.token, value)
         }
         (StepAction::Join(join), Ok(CallResult::Admitted(admission))) => {
-            newcomers::admit(cluster, &join.node, admission)
+            newcomers::start_admitted_node(cluster, &join.node, admission)
         }
         (StepAction::Introspect(introspect), result) => {
             let active = match result {
@@ -152,14 +152,14 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
     }
     if succeeded {
         cluster.with_recorder(|recorder| {
-            recorder.resume(pending.step);
-            recorder.succeeded(pending.node);
+            recorder.resume_step(pending.step);
+            recorder.record_success(pending.node);
         });
     }
 }
 
 /// Drops the pending calls to a node whose process has exited, because they will get no response.
-pub fn cancel(cluster: &mut dyn SimulatedCluster, node: usize) {
+pub fn cancel_calls(cluster: &mut dyn SimulatedCluster, node: usize) {
     let of_node = cluster.run().open.iter().filter(|(_, pending)| pending.node == node);
     for number in of_node.map(|(number, _)| *number).collect::<Vec<_>>() {
         cluster.run_mut().open.remove(&number);
@@ -202,7 +202,9 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
     }
     let answered = cluster.now(node).wall;
     if !pending.later.is_empty() || answered != asked {
-        let accepts = |view: &Arc<View>, wall: Wall| node_snapshot(cluster, node, view).at(wall).accepts(&token);
+        let accepts = |view: &Arc<View>, wall: Wall| {
+            node_snapshot(cluster, node, view).with_wall_time(wall).accepts_token(&token)
+        };
         // A clock that was set back during the call may have shown an earlier time than at either end.
         let earliest = if answered < asked { Wall(answered.0 - (cluster.at_ms() - pending.asked_ms)) } else { asked };
         let mut verdicts = std::iter::once(view)

@@ -11,7 +11,7 @@ use super::{SimulatedCluster, conditions, node_snapshot, phases, steps, targets}
 use crate::checks::{Failure, describe_differences};
 use crate::history::HistoryEvent;
 use crate::plan::action::StepAction;
-use crate::plan::{Act, Expect, PlanItem, Step};
+use crate::plan::{Expect, PlanEntry, PlanItem, Step};
 
 const POLL_MS: u64 = 5;
 /// A step that needs longer than this has failed.
@@ -63,7 +63,7 @@ enum WaitCondition {
 }
 
 /// Plays the acts that can begin now. After the last one, it ends all faults.
-pub fn advance(cluster: &mut dyn SimulatedCluster) {
+pub fn advance_plan(cluster: &mut dyn SimulatedCluster) {
     while cluster.run().is_passing() && !cluster.run().healed {
         let now_ms = cluster.at_ms();
         targets::resolve_next(cluster.run_mut(), now_ms);
@@ -73,12 +73,12 @@ pub fn advance(cluster: &mut dyn SimulatedCluster) {
             let heals_ms =
                 *progress.heals_ms.get_or_insert(plan.until.ms().max(now_ms).max(progress.last_hop_ms) + 1);
             match now_ms >= heals_ms {
-                true => conditions::around(cluster, steps::heal),
+                true => conditions::with_fault_tracking(cluster, steps::heal),
                 false => cluster.wake(heals_ms),
             }
             return;
         };
-        if !is_over(cluster, act) {
+        if !has_act_ended(cluster, act) {
             return;
         }
         finish_act(cluster, act);
@@ -87,10 +87,10 @@ pub fn advance(cluster: &mut dyn SimulatedCluster) {
 }
 
 /// Whether the act has ended, so that the next one may begin. If not, another check is scheduled in time.
-fn is_over(cluster: &mut dyn SimulatedCluster, act: &Act) -> bool {
+fn has_act_ended(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) -> bool {
     let now_ms = cluster.at_ms();
     match (cluster.run_mut().script.awaits.take(), &act.what) {
-        (None, PlanItem::Step(step)) => begin(cluster, act, step),
+        (None, PlanItem::Step(step)) => begin_step(cluster, act, step),
         (None, PlanItem::Expect(expect)) => {
             record_scene(cluster, act);
             poll_expectation(cluster, act, expect, now_ms)
@@ -99,16 +99,17 @@ fn is_over(cluster: &mut dyn SimulatedCluster, act: &Act) -> bool {
             poll_expectation(cluster, act, expect, since_ms)
         }
         (Some((WaitCondition::Answers, since_ms)), _) => {
-            cluster.run().script.calls.is_empty() || wait_on(cluster, act, WaitCondition::Answers, since_ms)
+            cluster.run().script.calls.is_empty()
+                || wait_for_condition(cluster, act, WaitCondition::Answers, since_ms)
         }
         (Some((WaitCondition::Ready(nodes), since_ms)), _) => {
             let is_ready = |node: &usize| cluster.view(*node).is_some_and(|view| view.readiness.is_ready());
-            nodes.iter().all(is_ready) || wait_on(cluster, act, WaitCondition::Ready(nodes), since_ms)
+            nodes.iter().all(is_ready) || wait_for_condition(cluster, act, WaitCondition::Ready(nodes), since_ms)
         }
         (Some((WaitCondition::Time(at_ms), _)), PlanItem::Step(step)) if now_ms >= at_ms => match step.verb {
             StepAction::Wait(_) => true,
             StepAction::SkipTime(_) if step.at.is_none() => true,
-            _ => begin(cluster, act, step),
+            _ => begin_step(cluster, act, step),
         },
         (awaits @ Some((WaitCondition::Time(_) | WaitCondition::Expectation, _)), _) => {
             cluster.run_mut().script.awaits = awaits;
@@ -117,14 +118,14 @@ fn is_over(cluster: &mut dyn SimulatedCluster, act: &Act) -> bool {
     }
 }
 
-fn record_scene(cluster: &mut dyn SimulatedCluster, act: &Act) {
+fn record_scene(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) {
     if let Some(scene) = &act.scene {
-        cluster.with_recorder(|recorder| recorder.entry(None, HistoryEvent::Scene { title: scene.clone() }));
+        cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Scene { title: scene.clone() }));
     }
 }
 
 /// Records the end of an act. If the act is a step that had to be refused and was not, it has failed.
-fn finish_act(cluster: &mut dyn SimulatedCluster, act: &Act) {
+fn finish_act(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) {
     let must_fail = must_be_refused(cluster);
     let skips = std::mem::take(&mut cluster.run_mut().script.skips);
     let is_skipped =
@@ -133,7 +134,7 @@ fn finish_act(cluster: &mut dyn SimulatedCluster, act: &Act) {
     match cluster.run_mut().script.refusal.take() {
         Some(why) if must_fail => record_result(cluster, Ok(format!("rejected as expected: {why}"))),
         None if must_fail => {
-            fail(cluster, act.line, "step", "the step succeeded, but was expected to be rejected".into())
+            record_failure(cluster, act.line, "step", "the step succeeded, but was expected to be rejected".into())
         }
         _ => record_result(cluster, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
     }
@@ -151,7 +152,7 @@ fn record_result(cluster: &mut dyn SimulatedCluster, saw: Result<String, String>
 }
 
 /// Begins a step. Returns whether it has ended as well.
-fn begin(cluster: &mut dyn SimulatedCluster, act: &Act, step: &Step) -> bool {
+fn begin_step(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, step: &Step) -> bool {
     let now_ms = cluster.at_ms();
     if let Some(at) = step.at
         && at.ms() > now_ms
@@ -165,7 +166,7 @@ fn begin(cluster: &mut dyn SimulatedCluster, act: &Act, step: &Step) -> bool {
         return wait_until(cluster, now_ms + wait.span.ms());
     }
     cluster.run_mut().script.collects_calls = step.at.is_none();
-    conditions::around(cluster, |cluster| steps::step(cluster, &nodes, &step.verb));
+    conditions::with_fault_tracking(cluster, |cluster| steps::start_step(cluster, &nodes, &step.verb));
     if let StepAction::SkipTime(skip) = &step.verb {
         let end_ms = now_ms + skip.duration_ms(cluster.plan());
         let progress = &mut cluster.run_mut().script;
@@ -178,8 +179,10 @@ fn begin(cluster: &mut dyn SimulatedCluster, act: &Act, step: &Step) -> bool {
             let end_ms = cluster.run().script.last_hop_ms;
             wait_until(cluster, end_ms + 1)
         }
-        StepAction::Restart(_) => wait_on(cluster, act, WaitCondition::Ready(nodes), now_ms),
-        _ => cluster.run().script.calls.is_empty() || wait_on(cluster, act, WaitCondition::Answers, now_ms),
+        StepAction::Restart(_) => wait_for_condition(cluster, act, WaitCondition::Ready(nodes), now_ms),
+        _ => {
+            cluster.run().script.calls.is_empty() || wait_for_condition(cluster, act, WaitCondition::Answers, now_ms)
+        }
     }
 }
 
@@ -189,10 +192,15 @@ fn wait_until(cluster: &mut dyn SimulatedCluster, at_ms: u64) -> bool {
     false
 }
 
-fn wait_on(cluster: &mut dyn SimulatedCluster, act: &Act, awaits: WaitCondition, since_ms: u64) -> bool {
+fn wait_for_condition(
+    cluster: &mut dyn SimulatedCluster,
+    act: &PlanEntry,
+    awaits: WaitCondition,
+    since_ms: u64,
+) -> bool {
     let now_ms = cluster.at_ms();
     if now_ms >= since_ms + STEP_TIMEOUT_MS {
-        fail(cluster, act.line, "step", "the step did not finish".into());
+        record_failure(cluster, act.line, "step", "the step did not finish".into());
         return false;
     }
     cluster.run_mut().script.awaits = Some((awaits, since_ms));
@@ -201,7 +209,7 @@ fn wait_on(cluster: &mut dyn SimulatedCluster, act: &Act, awaits: WaitCondition,
 }
 
 /// Whether an expectation holds on all its nodes. If it does not and its time is over, the run has failed.
-fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &Act, expect: &Expect, since_ms: u64) -> bool {
+fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, expect: &Expect, since_ms: u64) -> bool {
     let now_ms = cluster.at_ms();
     cluster.run_mut().script.began_ms = Some(since_ms);
     let nodes = expect.on.resolve(&cluster.plan().nodes).unwrap_or_default();
@@ -209,12 +217,12 @@ fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &Act, expect: &Expe
         let took_ms = now_ms - since_ms;
         let after = if took_ms == 0 { String::new() } else { format!(", after {took_ms} ms") };
         let title = format!("on {}{after}: {}", expect.on.label(), expect.title());
-        cluster.with_recorder(|recorder| recorder.entry(None, HistoryEvent::Expected { title, held: true }));
+        cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Expected { title, held: true }));
         return true;
     };
     let within_ms = expect.within.map_or(0, |within| within.ms());
     if now_ms >= since_ms + within_ms {
-        fail(cluster, act.line, "expectation", format!("{}: {seen}, after {within_ms} ms", expect.title()));
+        record_failure(cluster, act.line, "expectation", format!("{}: {seen}, after {within_ms} ms", expect.title()));
         return false;
     }
     cluster.run_mut().script.awaits = Some((WaitCondition::Expectation, since_ms));
@@ -271,8 +279,8 @@ pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
 
 /// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
 /// same cases as for [`refused`].
-pub fn skip(cluster: &mut dyn SimulatedCluster, why: &str) {
-    cluster.with_recorder(|recorder| recorder.skipped(why));
+pub fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
+    cluster.with_recorder(|recorder| recorder.record_skip(why));
     cluster.run_mut().script.skips.push(why.to_owned());
     had_no_effect(cluster, why);
 }
@@ -282,18 +290,18 @@ fn had_no_effect(cluster: &mut dyn SimulatedCluster, why: &str) {
         cluster.run_mut().script.refusal = Some(why.to_owned());
     } else if !cluster.plan().forgiving {
         let line = cluster.plan().acts.get(cluster.run().script.next).map_or(0, |act| act.line);
-        fail(cluster, line, "step", why.to_owned());
+        record_failure(cluster, line, "step", why.to_owned());
     }
 }
 
 /// Records that an act failed. Only the first failure is kept.
-fn fail(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, what: String) {
+fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, what: String) {
     if cluster.run().checks.failure().is_none() {
         record_result(cluster, Err(what.clone()));
     }
     let at = if line == 0 { String::new() } else { format!("line {line}: ") };
     let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{what}") };
-    cluster.run_mut().checks.fail(failure);
+    cluster.run_mut().checks.record_failure(failure);
 }
 
 /// The result of one act of a plan, with times of the simulated clock.

@@ -1,5 +1,6 @@
-//! The check `serving`: the availability guarantee of `docs/concepts/guarantees.md`, in both modes. The injected faults
-//! determine whether a node must serve, must not validate, or may do either. Its published readiness has to match.
+//! Checks the invariant `serving`, the availability guarantee of `docs/concepts/guarantees.md`, in both simulated
+//! modes. The injected faults determine whether a node must serve requests, must refuse to validate credentials, or
+//! may do either. The readiness that the node publishes must match.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,9 +13,9 @@ use symbolon_core::time::Wall;
 
 use super::SimulatedCluster;
 use crate::checks::Failure;
-use crate::environment::conditions::{Conditions, NodeFaults};
+use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::plan::action::StepAction;
-use crate::plan::{Plan, Start};
+use crate::plan::{InitialMembership, Plan};
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -29,7 +30,7 @@ pub const NOTICE_MS: u64 = 2_500;
 /// Plans enable no feature before this time.
 const STARTUP_MS: u64 = 300;
 
-enum Verdict {
+enum ExpectedReadiness {
     MustServe { within_ms: u64 },
     MustNotValidate(&'static str),
     Either,
@@ -38,7 +39,7 @@ enum Verdict {
 /// The effects of past faults on each node.
 #[derive(Default)]
 pub struct ServingCheck {
-    nodes: Vec<History>,
+    nodes: Vec<NodeHistory>,
     /// Members may reject each other because of an attack or the link secret, so the links do not show who can sync.
     has_rejections: bool,
     /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
@@ -48,7 +49,7 @@ pub struct ServingCheck {
 }
 
 #[derive(Clone, Default)]
-struct History {
+struct NodeHistory {
     /// The faults and the calendar time at the latest sample at which the process ran.
     faults: NodeFaults,
     ran_ms: u64,
@@ -81,20 +82,24 @@ struct History {
 
 impl ServingCheck {
     pub(super) fn new(plan: &Plan) -> ServingCheck {
-        let has_rejections = plan.start == Start::Strangers || !plan.uninvited.is_empty();
-        ServingCheck { nodes: vec![History::default(); plan.nodes.len()], has_rejections, ..ServingCheck::default() }
+        let has_rejections = plan.start == InitialMembership::Strangers || !plan.uninvited.is_empty();
+        ServingCheck {
+            nodes: vec![NodeHistory::default(); plan.nodes.len()],
+            has_rejections,
+            ..ServingCheck::default()
+        }
     }
 
     /// Records the lasting effects of a step that begins.
-    pub(super) fn note_step(&mut self, plan: &Plan, node: usize, verb: &StepAction) {
-        self.has_rejections |= verb.is_hostile() || verb.needs_replica_link();
-        let removed = match verb {
-            StepAction::Expel(expel) => plan.place(&expel.node),
+    pub(super) fn record_step(&mut self, plan: &Plan, node: usize, action: &StepAction) {
+        self.has_rejections |= action.is_hostile() || action.needs_replica_link();
+        let removed = match action {
+            StepAction::Expel(expel) => plan.node_index(&expel.node),
             StepAction::Leave(_) => Some(node),
             _ => None,
         };
         removed.into_iter().for_each(|node| self.nodes[node].may_be_removed = true);
-        if verb.loses_data() {
+        if action.loses_data() {
             self.end_wait(node);
             let history = &mut self.nodes[node];
             (history.may_be_unconfirmed, history.served_ms, history.ready_since_ms) = (true, None, None);
@@ -102,9 +107,9 @@ impl ServingCheck {
     }
 
     /// Records that a node's list of members comes from a backup.
-    pub fn note_new_machine(&mut self, plan: &Plan, node: usize) {
+    pub fn record_new_machine(&mut self, plan: &Plan, node: usize) {
         let peers =
-            (0..plan.nodes.len()).filter(|peer| *peer != node && plan.invites(*peer) && !plan.is_newcomer(*peer));
+            (0..plan.nodes.len()).filter(|peer| *peer != node && plan.is_member(*peer) && !plan.is_newcomer(*peer));
         self.nodes[node].unanswered = (plan.has_cluster_key() && plan.is_current(node)).then(|| peers.collect());
     }
 
@@ -132,38 +137,38 @@ impl ServingCheck {
     }
 }
 
-/// Updates the history of every running node, and compares its readiness with the verdict.
-pub(super) fn check(stage: &mut dyn SimulatedCluster) {
-    let mut serving = std::mem::take(&mut stage.run_mut().serving);
-    let (at_ms, nodes) = (stage.at_ms(), 0..stage.plan().nodes.len());
-    let (plan, conditions) = (stage.plan(), &stage.run().conditions);
-    let views = nodes.clone().map(|node| stage.shown(node)).collect();
-    let walls_ms = nodes.clone().map(|node| stage.now(node).wall.0).collect();
-    let sample = Sample { at_ms, plan, conditions, views, walls_ms };
+/// Updates the history of every running node, and compares its actual readiness with the expected one.
+pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
+    let mut serving = std::mem::take(&mut cluster.run_mut().serving);
+    let (at_ms, nodes) = (cluster.at_ms(), 0..cluster.plan().nodes.len());
+    let (plan, conditions) = (cluster.plan(), &cluster.run().conditions);
+    let views = nodes.clone().map(|node| cluster.shown(node)).collect();
+    let walls_ms = nodes.clone().map(|node| cluster.now(node).wall.0).collect();
+    let sample = ClusterSample { at_ms, plan, conditions, views, walls_ms };
     sample.record_exclusion(&mut serving);
     let mut running = nodes.filter(|node| conditions.faults(*node).process.is_some());
     running.clone().for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
     let failure = running.find_map(|node| {
         sample.record_contacts(&mut serving, node);
-        let what = format!("{} {}", plan.nodes[node], sample.compare(&mut serving, node).err()?);
+        let what = format!("{} {}", plan.nodes[node], sample.check_readiness(&mut serving, node).err()?);
         Some(Failure { check: "serving", at_ms, node: Some(node), what })
     });
-    stage.run_mut().serving = serving;
-    failure.into_iter().for_each(|failure| stage.run_mut().checks.fail(failure));
+    cluster.run_mut().serving = serving;
+    failure.into_iter().for_each(|failure| cluster.run_mut().checks.record_failure(failure));
 }
 
 /// The cluster at one instant.
-struct Sample<'a> {
+struct ClusterSample<'a> {
     at_ms: u64,
     plan: &'a Plan,
-    conditions: &'a Conditions,
+    conditions: &'a FaultConditions,
     views: Vec<Option<Arc<View>>>,
     walls_ms: Vec<u64>,
 }
 
-impl Sample<'_> {
+impl ClusterSample<'_> {
     /// The running peers with which the node may exchange some messages.
-    fn contacts(&self, node: usize) -> impl Iterator<Item = usize> {
+    fn possibly_reachable_peers(&self, node: usize) -> impl Iterator<Item = usize> {
         let is_open = |from: usize, to: usize| !self.conditions.faults(from).blocked.contains(&to);
         let runs = |peer: usize| self.conditions.faults(peer).process.is_some() || self.views[peer].is_some();
         (0..self.views.len())
@@ -171,9 +176,9 @@ impl Sample<'_> {
     }
 
     /// The members that the node certainly reaches.
-    fn reached(&self, serving: &ServingCheck, node: usize) -> impl Iterator<Item = usize> {
-        self.contacts(node).filter(move |peer| {
-            self.conditions.reaches(node, *peer)
+    fn reachable_members(&self, serving: &ServingCheck, node: usize) -> impl Iterator<Item = usize> {
+        self.possibly_reachable_peers(node).filter(move |peer| {
+            self.conditions.can_communicate(node, *peer)
                 && !serving.nodes[*peer].may_be_removed
                 && self.are_peers(node, *peer)
         })
@@ -213,7 +218,7 @@ impl Sample<'_> {
             serving.may_overlook_older && views().any(|view| view.outdated_peers().next().is_some());
     }
 
-    fn record_faults(&self, history: &mut History, node: usize) {
+    fn record_faults(&self, history: &mut NodeHistory, node: usize) {
         let (faults, wall_ms) = (self.conditions.faults(node), self.walls_ms[node]);
         let calendar_ms = self.conditions.calendar_ms(self.at_ms);
         history.may_doubt_clock |= faults.clock_fault.is_some();
@@ -242,32 +247,32 @@ impl Sample<'_> {
     /// The changes of each running peer, if no fault other than a slow link keeps the node from receiving them.
     fn changes_of_peers(&self, node: usize) -> Option<Vec<VersionVector>> {
         let is_plain = self.plan.weather == Default::default()
-            && self.plan.start == Start::Acquainted
+            && self.plan.start == InitialMembership::Acquainted
             && self.plan.newcomers.is_empty()
             && !self.conditions.has_clock_fault_since(0);
         let changes = |peer: usize| {
             // A peer rejects frames that seem to be from before its start.
             let is_settled = self.at_ms > self.conditions.started_ms(peer) + self.drift_ms() / 2;
             let is_source =
-                self.is_ready(peer) && self.conditions.reaches(node, peer) && self.clocks_agree(node, peer);
+                self.is_ready(peer) && self.conditions.can_communicate(node, peer) && self.clocks_agree(node, peer);
             let view = self.views[peer].as_ref().filter(|_| is_plain && is_settled && is_source)?;
             Some(view.cells.vector().clone())
         };
-        self.contacts(node).map(changes).collect()
+        self.possibly_reachable_peers(node).map(changes).collect()
     }
 
     /// Ends the waits that a peer may have ended, and forgets the faults from which the node has recovered.
     fn record_contacts(&self, serving: &mut ServingCheck, node: usize) {
-        let contacts: Vec<usize> = self.contacts(node).collect();
+        let contacts: Vec<usize> = self.possibly_reachable_peers(node).collect();
         let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
-        let agreeing = self.reached(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
+        let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
         let history = &mut serving.nodes[node];
         history.met.retain(|_| history.is_absent);
         history.met.extend(&contacts);
         history.is_absent &= !may_be_current && !self.is_majority(node, history.met.len() + 1);
         history.is_restarting_alone &= contacts.is_empty() && !self.is_ready(node) && !history.may_doubt_clock;
         history.unanswered.iter_mut().for_each(|peers| peers.retain(|peer| !contacts.contains(peer)));
-        let is_serving = self.is_ready(node) && self.conditions.reaches(node, node);
+        let is_serving = self.is_ready(node) && self.conditions.can_communicate(node, node);
         history.ready_since_ms = is_serving.then(|| history.ready_since_ms.unwrap_or(self.at_ms));
         if history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + NOTICE_MS) {
             let is_calm = self.at_ms > self.conditions.changed_ms() + self.plan.gossip.heartbeat_ms() + NOTICE_MS;
@@ -282,16 +287,16 @@ impl Sample<'_> {
         }
     }
 
-    fn compare(&self, serving: &mut ServingCheck, node: usize) -> Result<()> {
+    fn check_readiness(&self, serving: &mut ServingCheck, node: usize) -> Result<()> {
         let Some(view) = &self.views[node] else { return Ok(()) };
-        let verdict = self.verdict(serving, node, view);
+        let verdict = self.expected_readiness(serving, node, view);
         let history = &mut serving.nodes[node];
         let since_ms = history.overdue_since_ms.take().unwrap_or(self.at_ms);
         match verdict {
-            Verdict::MustNotValidate(cause) if view.may(Activity::Validate) => {
+            ExpectedReadiness::MustNotValidate(cause) if view.may(Activity::Validate) => {
                 bail!("validates credentials although {cause}")
             }
-            Verdict::MustServe { within_ms } if !view.readiness.is_ready() => {
+            ExpectedReadiness::MustServe { within_ms } if !view.readiness.is_ready() => {
                 history.overdue_since_ms = Some(since_ms);
                 let reasons: Vec<_> = view.readiness.reasons.iter().map(|(name, _)| *name).collect();
                 let reasons = reasons.join(", ");
@@ -312,25 +317,26 @@ impl Sample<'_> {
         Ok(())
     }
 
-    fn verdict(&self, serving: &ServingCheck, node: usize, view: &View) -> Verdict {
+    fn expected_readiness(&self, serving: &ServingCheck, node: usize, view: &View) -> ExpectedReadiness {
         let history = &serving.nodes[node];
         if serving.has_rejections || serving.excludes_older || history.faults.is_paused {
-            return Verdict::Either;
+            return ExpectedReadiness::Either;
         }
         if let Some(cause) = self.missing_changes(serving, node, view) {
-            return Verdict::MustNotValidate(cause);
+            return ExpectedReadiness::MustNotValidate(cause);
         }
         let is_member = !history.may_be_removed && !self.plan.is_newcomer(node);
-        let is_hindered = self.conditions.is_lossy() && self.contacts(node).next().is_some();
+        let is_hindered = self.conditions.is_lossy() && self.possibly_reachable_peers(node).next().is_some();
         if !is_member || is_hindered || self.conditions.has_disk_fault(node) || self.may_wait(serving, node, view) {
-            return Verdict::Either;
+            return ExpectedReadiness::Either;
         }
         let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
         let within_ms =
             if history.is_restarting_alone { 2 * timeout_ms + NOTICE_MS } else { self.plan.recovery_ms() };
-        let sizes =
-            self.contacts(node).filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
-        Verdict::MustServe { within_ms: within_ms + self.plan.transfer_ms(sizes.max().unwrap_or(0)) }
+        let sizes = self
+            .possibly_reachable_peers(node)
+            .filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
+        ExpectedReadiness::MustServe { within_ms: within_ms + self.plan.transfer_ms(sizes.max().unwrap_or(0)) }
     }
 
     /// Why the node certainly knows that it is missing changes, if it does.
@@ -338,7 +344,7 @@ impl Sample<'_> {
         let (history, stable_ms) = (&serving.nodes[node], self.at_ms - self.conditions.changed_ms());
         let is_opposed = |peer: &usize| self.walls_ms[node].abs_diff(self.walls_ms[*peer]) > 2 * self.drift_ms();
         let is_outvoted = || {
-            let voters: Vec<usize> = self.reached(serving, node).filter(is_opposed).collect();
+            let voters: Vec<usize> = self.reachable_members(serving, node).filter(is_opposed).collect();
             let is_unanimous = voters.iter().all(|peer| self.clocks_agree(voters[0], *peer) && self.is_ready(*peer));
             is_unanimous && self.is_majority(node, voters.len())
         };
@@ -364,11 +370,11 @@ impl Sample<'_> {
     fn may_wait(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
         let history = &serving.nodes[node];
         let is_intact = |peer: &usize| !serving.nodes[*peer].may_be_unconfirmed && !serving.was_far_ahead(*peer);
-        let agreeing = self.reached(serving, node).filter(|peer| self.clocks_agree(node, *peer));
+        let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer));
         let agreeing: Vec<usize> = agreeing.filter(is_intact).collect();
         let has_source = agreeing.iter().any(|peer| self.is_ready(*peer));
         let has_majority = !agreeing.is_empty() && self.is_majority(node, agreeing.len() + 1);
-        let opposing = self.contacts(node).filter(|peer| !self.clocks_agree(node, *peer)).count();
+        let opposing = self.possibly_reachable_peers(node).filter(|peer| !self.clocks_agree(node, *peer)).count();
         let may_be_outvoted = opposing > 0 && (!history.is_clock_confirmed || self.is_majority(node, opposing));
         let is_far_behind = history.wall_range_ms.is_some_and(|(_, high_ms)| high_ms > self.walls_ms[node] + DAY_MS);
         let is_settling = history.may_doubt_clock && self.at_ms < history.clock_set_ms + CLOCK_SETTLING_MS;

@@ -10,7 +10,7 @@ use symbolon_core::request::try_from_view;
 use symbolon_core::state::{Client, CollectionInfo, Profile, Scope, View};
 use symbolon_core::time::{Now, Wall};
 
-use super::Run;
+use super::RunState;
 use crate::checks::MintedToken;
 use crate::client::api::Session;
 use crate::model::{LogicalClient, LogicalState};
@@ -26,7 +26,7 @@ pub struct ViewSnapshot<'a> {
 
 impl ViewSnapshot<'_> {
     /// Replaces the wall clock reading, to find out whether the same view would accept a token at another time.
-    pub fn at(self, wall: Wall) -> Self {
+    pub fn with_wall_time(self, wall: Wall) -> Self {
         ViewSnapshot { now: Now { wall, ..self.now }, ..self }
     }
 
@@ -34,7 +34,7 @@ impl ViewSnapshot<'_> {
     ///
     /// # Errors
     /// The error describes the first part of the expectation that the node does not meet.
-    pub fn satisfies(&self, expect: &Expect, run: &Run) -> Result<(), String> {
+    pub fn satisfies(&self, expect: &Expect, run: &RunState) -> Result<(), String> {
         match (expect.ready, self.view.readiness.is_ready()) {
             (Some(true), false) => return Err(format!("not ready: {:?}", self.view.readiness.reasons)),
             (Some(false), true) => return Err("ready".into()),
@@ -42,17 +42,17 @@ impl ViewSnapshot<'_> {
         }
         if let Some(expected) = &expect.client {
             let client = run.names.client(&expected.id).and_then(|client| self.view.get::<Client>(&client.id));
-            presence(client.is_some(), expected.is)?;
+            check_presence(client.is_some(), expected.is)?;
             let name = client.map(|client| client.name.clone());
             if expected.name.is_some() && expected.name != name {
                 return Err(format!("its name is {name:?}"));
             }
         }
         if let Some(expected) = &expect.scope {
-            presence(self.view.get::<Scope>(&expected.id).is_some(), expected.is)?;
+            check_presence(self.view.get::<Scope>(&expected.id).is_some(), expected.is)?;
         }
         if let Some(expected) = &expect.token {
-            let active = self.accepts(run.token(&expected.id).ok_or("the token was never issued")?);
+            let active = self.accepts_token(run.token(&expected.id).ok_or("the token was never issued")?);
             if active != (expected.is == TokenActivity::Active) {
                 return Err(format!("active: {active}"));
             }
@@ -68,7 +68,7 @@ impl ViewSnapshot<'_> {
     }
 
     /// Whether the node accepts a token.
-    pub fn accepts(&self, token: &MintedToken) -> bool {
+    pub fn accepts_token(&self, token: &MintedToken) -> bool {
         oauth::verify(self.view, &token.token, self.now.wall, &SignatureCache::default()).is_ok()
     }
 
@@ -79,7 +79,7 @@ impl ViewSnapshot<'_> {
     }
 }
 
-fn presence(found: bool, expected: Presence) -> Result<(), String> {
+fn check_presence(found: bool, expected: Presence) -> Result<(), String> {
     match (found, expected) {
         (true, Presence::Visible) | (false, Presence::Gone) => Ok(()),
         (true, Presence::Gone) => Err("still present".into()),
@@ -87,7 +87,7 @@ fn presence(found: bool, expected: Presence) -> Result<(), String> {
     }
 }
 
-fn users(view: &View) -> BTreeMap<String, String> {
+fn describe_users(view: &View) -> BTreeMap<String, String> {
     let is = |name: &str| {
         let user = view.user(name)?;
         let status = if user.is_disabled { "disabled" } else { "enabled" };
@@ -99,7 +99,7 @@ fn users(view: &View) -> BTreeMap<String, String> {
 
 fn crud_values(view: &View) -> BTreeMap<String, String> {
     let mut members = BTreeMap::new();
-    for (kind, plain) in CollectionInfo::plain() {
+    for (kind, plain) in CollectionInfo::crud_collections() {
         for id in view.ids(kind.collection, "") {
             let fields = view.value(kind.collection, id).map(plain.render);
             members.insert(format!("{}/{id}", kind.name), fields.unwrap_or_default().to_string());
@@ -111,7 +111,7 @@ fn crud_values(view: &View) -> BTreeMap<String, String> {
 impl LogicalState {
     /// Describes the state of a node: all users and plain collections, and those clients, tokens and sessions that the
     /// plan names.
-    pub fn of(stand: &ViewSnapshot<'_>, run: &Run) -> LogicalState {
+    pub fn from_snapshot(stand: &ViewSnapshot<'_>, run: &RunState) -> LogicalState {
         let mut state = LogicalState::default();
         for step in run.plan.steps() {
             match &step.verb {
@@ -126,7 +126,7 @@ impl LogicalState {
                     state.clients.insert(create.client.clone(), client);
                 }
                 StepAction::Token(token) => {
-                    let valid = run.token(&token.token).map(|token| stand.accepts(token));
+                    let valid = run.token(&token.token).map(|token| stand.accepts_token(token));
                     state.tokens.insert(token.token.clone(), valid);
                 }
                 StepAction::Login(login) => {
@@ -138,7 +138,7 @@ impl LogicalState {
                 _ => {}
             }
         }
-        state.users = users(stand.view);
+        state.users = describe_users(stand.view);
         state.plain = crud_values(stand.view);
         state
     }

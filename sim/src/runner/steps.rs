@@ -2,7 +2,7 @@
 
 use symbolon_engine::faults::isolate;
 
-use super::responses::{PendingCall, begin};
+use super::responses::{PendingCall, track_call};
 use super::{SimulatedCluster, conditions, newcomers, probes, recording, scheduler};
 use crate::checks::Observation;
 use crate::client::Call;
@@ -12,74 +12,74 @@ use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 
 /// Begins a step on all its nodes.
-pub fn step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], verb: &StepAction) {
+pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], verb: &StepAction) {
     if verb.is_fault() {
         cluster.run_mut().counts.faults += 1;
     }
     let action = verb.describe().action();
     if action.is_once {
-        cluster.with_recorder(|recorder| recording::step(recorder, None, verb));
-        return action.act(cluster, 0);
+        cluster.with_recorder(|recorder| recording::record_step(recorder, None, verb));
+        return action.apply(cluster, 0);
     }
     for node in nodes {
-        cluster.with_recorder(|recorder| recording::step(recorder, Some(*node), verb));
+        cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), verb));
         let run = cluster.run_mut();
-        run.serving.note_step(&run.plan, *node, verb);
+        run.serving.record_step(&run.plan, *node, verb);
         match verb.kind() {
             _ if newcomers::is_waiting(cluster, *node) => cluster.refuse("the node has not joined yet"),
             ActionKind::Request => send_call(cluster, *node, verb),
             ActionKind::Command | ActionKind::Care | ActionKind::Fault | ActionKind::Lie => {
-                action.act(cluster, *node)
+                action.apply(cluster, *node)
             }
         }
     }
 }
 
 /// Sends a call of a client or an operator to a node.
-fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, verb: &StepAction) {
+fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepAction) {
     if !cluster.answers(node) {
         return cluster.skip("the node is down or paused");
     }
-    match verb {
+    match action {
         StepAction::CreateClients(create) => {
-            return create.each().for_each(|one| send_call(cluster, node, &one.into()));
+            return create.individual_steps().for_each(|one| send_call(cluster, node, &one.into()));
         }
         StepAction::SetClusterKey(set) => {
-            let key = *blake3::hash(&cluster.run().chance.at(400).word().to_le_bytes()).as_bytes();
+            let key = *blake3::hash(&cluster.run().chance.at(400).to_u64().to_le_bytes()).as_bytes();
             let key = *blake3::keyed_hash(&key, set.key.as_bytes()).as_bytes();
             cluster.see(node, &Observation::Secrets(&[key]));
             cluster.run_mut().names.keys.insert(set.key.clone(), key);
         }
         StepAction::Perform(_) => probes::start(cluster),
-        StepAction::Join(join) => cluster.run_mut().names.applicant = newcomers::applicant(cluster, &join.node),
+        StepAction::Join(join) => cluster.run_mut().names.applicant = newcomers::build_applicant(cluster, &join.node),
         StepAction::WithdrawKey(withdraw) => {
-            let view = cluster.plan().place(&withdraw.of).and_then(|of| cluster.view(of));
+            let view = cluster.plan().node_index(&withdraw.of).and_then(|of| cluster.view(of));
             let signer = view.and_then(|view| Some(view.signer.as_ref()?.kid.to_string()));
             cluster.run_mut().names.signer = signer;
         }
         _ => {}
     }
     cluster.run_mut().counts.calls += 1;
-    let Some(ask) = verb.describe().ask(&cluster.run().names) else {
-        let why = format!("no such {}", cluster.run().names.missing(verb));
+    let Some(ask) = action.describe().ask(&cluster.run().names) else {
+        let why = format!("no such {}", cluster.run().names.missing_object_kind(action));
         let run = cluster.run_mut();
         run.targets.record_missing(run.script.next);
         return cluster.skip(&why);
     };
-    let (call, questions, requests, bind_names) = ask.parts();
+    let (call, questions, requests, bind_names) = ask.into_parts();
     // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
     // then the token must not be presented again.
     let repeats = !scheduler::must_be_refused(cluster) && !matches!(call, Call::Refresh { .. });
     // Neither is a code without PKCE: its arbiter may have granted it although the answer was 503.
     let repeats = repeats && !matches!(&call, Call::Redeem { client, .. } if client.without_pkce);
-    let pending = PendingCall::new(cluster, node, verb, call, bind_names);
-    let number = begin(cluster, pending);
+    let pending = PendingCall::new(cluster, node, action, call, bind_names);
+    let number = track_call(cluster, pending);
     cluster.ask(node, number, (questions, requests), repeats);
 }
 
 /// Ends all faults. Nodes that do not heal stay isolated permanently.
 pub fn heal(cluster: &mut dyn SimulatedCluster) {
-    cluster.with_recorder(|recorder| recorder.entry(None, Entry::Heal));
+    cluster.with_recorder(|recorder| recorder.add_entry(None, Entry::Heal));
     cluster.run_mut().healed = true;
     cluster.clear_up();
     cluster.mend_all();
@@ -91,15 +91,15 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
     }
     for node in nodes {
         conditions::set_host(cluster, node, |host| host.kib_per_s = None);
-        if !plan.invites(node) {
+        if !plan.is_member(node) {
             cluster.kill(node);
         } else if plan.heals(node) && cluster.incarnation(node) > 0 {
-            heal_one(cluster, node);
+            heal_node(cluster, node);
         }
     }
 }
 
-fn heal_one(cluster: &mut dyn SimulatedCluster, node: usize) {
+fn heal_node(cluster: &mut dyn SimulatedCluster, node: usize) {
     cluster.right_clock(node, None);
     cluster.slow_disk(node, Span::default());
     cluster.fail_disk(node, false);

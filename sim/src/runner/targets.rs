@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use symbolon_core::testkit::USER;
 
-use super::Run;
+use super::RunState;
 use super::actions::NameRef;
 use crate::plan::action::StepAction;
 use crate::plan::{KeyedRng, PlanItem, patterns};
 
-const TARGET: u64 = 51;
+const TARGET_STREAM: u64 = 51;
 /// The share of choices, in thousandths, that deliberately pick a deleted object if there is one.
 const DELETED_PERMILLE: u64 = 100;
 
 /// The objects that steps have created, and the steps that found no target.
-pub struct Targets {
+pub struct StepTargets {
     /// The names of each kind of object. The value is false once the object has been deleted.
     objects: BTreeMap<&'static str, BTreeMap<String, bool>>,
     /// The index of the first act that has not been resolved.
@@ -34,29 +34,29 @@ pub struct StepCounts {
     pub missing_target: u32,
 }
 
-impl Default for Targets {
-    fn default() -> Targets {
+impl Default for StepTargets {
+    fn default() -> StepTargets {
         let objects = [("user", [(USER.to_owned(), true)].into())].into();
-        Targets { objects, next: 0, steps: 0, missing: BTreeSet::new() }
+        StepTargets { objects, next: 0, steps: 0, missing: BTreeSet::new() }
     }
 }
 
-impl Targets {
+impl StepTargets {
     /// Records the objects that a successful request created or deleted.
-    pub fn record(&mut self, verb: &StepAction) {
-        match verb {
-            StepAction::AddUser(add) => self.set("user", &add.user, true),
-            StepAction::DeleteUser(delete) => self.set("user", &delete.user, false),
-            StepAction::DefineScope(define) => self.set("scope", &define.scope, true),
-            StepAction::RemoveScope(remove) => self.set("scope", &remove.scope, false),
-            StepAction::Put(put) => self.set("member", &put.member, true),
-            StepAction::Remove(remove) => self.set("member", &remove.member, false),
-            StepAction::DeleteClient(delete) => self.set("client", &delete.client, false),
-            StepAction::Logout(logout) => self.set("session", &logout.session, false),
+    pub fn record(&mut self, action: &StepAction) {
+        match action {
+            StepAction::AddUser(add) => self.set_exists("user", &add.user, true),
+            StepAction::DeleteUser(delete) => self.set_exists("user", &delete.user, false),
+            StepAction::DefineScope(define) => self.set_exists("scope", &define.scope, true),
+            StepAction::RemoveScope(remove) => self.set_exists("scope", &remove.scope, false),
+            StepAction::Put(put) => self.set_exists("member", &put.member, true),
+            StepAction::Remove(remove) => self.set_exists("member", &remove.member, false),
+            StepAction::DeleteClient(delete) => self.set_exists("client", &delete.client, false),
+            StepAction::Logout(logout) => self.set_exists("session", &logout.session, false),
             other => {
                 for name in other.describe().action().names {
                     if let NameRef::Makes(kind, name) = name {
-                        self.set(kind, &name, true);
+                        self.set_exists(kind, &name, true);
                     }
                 }
             }
@@ -72,22 +72,22 @@ impl Targets {
         StepCounts { total: self.steps, missing_target: self.missing.len() as u32 }
     }
 
-    fn set(&mut self, kind: &'static str, name: &str, exists: bool) {
+    fn set_exists(&mut self, kind: &'static str, name: &str, exists: bool) {
         self.objects.entry(kind).or_default().insert(name.to_owned(), exists);
     }
 
-    fn choose(&self, kind: &str, pattern: &str, chance: KeyedRng) -> Option<String> {
+    fn choose_target(&self, kind: &str, pattern: &str, rng: KeyedRng) -> Option<String> {
         let matching = self.objects.get(kind)?.iter().filter(|(name, _)| patterns::matches(pattern, name));
         let (existing, deleted): (Vec<_>, Vec<_>) = matching.partition(|(_, exists)| **exists);
-        let picks_deleted = existing.is_empty() || (!deleted.is_empty() && chance.at(0).permille(DELETED_PERMILLE));
+        let picks_deleted = existing.is_empty() || (!deleted.is_empty() && rng.at(0).permille(DELETED_PERMILLE));
         let candidates = if picks_deleted { deleted } else { existing };
-        candidates.get(chance.at(1).below(candidates.len() as u64) as usize).map(|(name, _)| (*name).clone())
+        candidates.get(rng.at(1).below(candidates.len() as u64) as usize).map(|(name, _)| (*name).clone())
     }
 }
 
 /// Counts the next step and resolves its patterns, if it is due. The names are written into the run's plan, where the
 /// checks read them.
-pub fn resolve_next(run: &mut Run, now_ms: u64) {
+pub fn resolve_next(run: &mut RunState, now_ms: u64) {
     let index = run.script.next;
     let Some(PlanItem::Step(step)) = run.plan.acts.get(index).map(|act| &act.what) else { return };
     if index < run.targets.next || step.at.is_some_and(|at| at.ms() > now_ms) {
@@ -98,13 +98,13 @@ pub fn resolve_next(run: &mut Run, now_ms: u64) {
     if !run.plan.patterns {
         return;
     }
-    let chance = KeyedRng::of(run.plan.seed, TARGET).at(index as u64);
+    let rng = KeyedRng::new(run.plan.seed, TARGET_STREAM).at(index as u64);
     let PlanItem::Step(step) = &mut Arc::make_mut(&mut run.plan).acts[index].what else { return };
     for (position, (kind, name)) in step.verb.targets_mut().into_iter().enumerate() {
         if patterns::is_pattern(name) {
-            *name = run.targets.choose(kind, name, chance.at(position as u64)).unwrap_or_else(|| {
+            *name = run.targets.choose_target(kind, name, rng.at(position as u64)).unwrap_or_else(|| {
                 run.targets.record_missing(index);
-                patterns::unmatched(name)
+                patterns::unmatched_name(name)
             });
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::actions::NameRef;
 use crate::plan::action::StepAction;
 use crate::plan::read::{self, line_of_key};
-use crate::plan::{Act, Expect, LinkSetting, Plan, PlanError, PlanItem, Span, Step};
+use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Span, Step};
 
 struct KnownNames<'p> {
     plan: &'p Plan,
@@ -18,11 +18,11 @@ struct KnownNames<'p> {
 }
 
 /// Checks the head of the plan, then its acts in order.
-pub(super) fn check(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
+pub(super) fn validate_plan(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
     let error = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
     check_settings(plan).map_err(|(key, problem)| error(line_of_key(text, &key), problem))?;
     let mut names = KnownNames { plan, at: Span::default(), objects: BTreeSet::new() };
-    plan.acts.iter().try_for_each(|act| names.act(act).map_err(|problem| error(act.line, problem)))
+    plan.acts.iter().try_for_each(|act| names.check_entry(act).map_err(|problem| error(act.line, problem)))
 }
 
 /// Checks everything but the acts. An error has the dotted path of the key, and the problem.
@@ -39,7 +39,7 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
         let problem = "`patterns = true` requires `lenient = true`, because a pattern may match nothing";
         return Err(("patterns".to_owned(), problem.into()));
     }
-    if plan.real_cryptography && plan.has_errands() {
+    if plan.real_cryptography && plan.has_scripts() {
         let problem = "`operation` steps require simulated cryptography; remove `real-cryptography`";
         return Err(("real-cryptography".to_owned(), problem.into()));
     }
@@ -57,16 +57,16 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     for name in plan.clocks.keys() {
         require_node(plan, name).map_err(|problem| (format!("clocks.{name}"), problem))?;
     }
-    plan.weather.problem().map_or(Ok(()), Err)
+    plan.weather.validation_error().map_or(Ok(()), Err)
 }
 
 fn require_node(plan: &Plan, name: &str) -> Result<(), String> {
     let known = || format!("unknown node `{name}`; the nodes are {}", plan.nodes.join(", "));
-    plan.place(name).map(drop).ok_or_else(known)
+    plan.node_index(name).map(drop).ok_or_else(known)
 }
 
 impl<'p> KnownNames<'p> {
-    fn act(&mut self, act: &'p Act) -> Result<(), String> {
+    fn check_entry(&mut self, act: &'p PlanEntry) -> Result<(), String> {
         let on = match &act.what {
             PlanItem::Step(step) => &step.on,
             PlanItem::Expect(expect) => &expect.on,
@@ -77,12 +77,12 @@ impl<'p> KnownNames<'p> {
             return Err("`on` must name at least one node".into());
         }
         match &act.what {
-            PlanItem::Step(step) => self.step(step),
-            PlanItem::Expect(expect) => self.expect(expect),
+            PlanItem::Step(step) => self.check_step(step),
+            PlanItem::Expect(expect) => self.check_expectation(expect),
         }
     }
 
-    fn step(&mut self, step: &'p Step) -> Result<(), String> {
+    fn check_step(&mut self, step: &'p Step) -> Result<(), String> {
         if let Some(at) = step.at {
             if at < self.at {
                 return Err(format!(
@@ -97,7 +97,7 @@ impl<'p> KnownNames<'p> {
                  the run does not wait for the response to such a step"
                 .into());
         }
-        self.link(step)?;
+        self.check_link(step)?;
         step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
         step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
             NameRef::Node(name) => require_node(self.plan, name),
@@ -117,7 +117,7 @@ impl<'p> KnownNames<'p> {
 
     /// Rejects a fault on the link from a node to itself, which would have no effect. Generated plans are lenient, and
     /// may have one if they have a single node.
-    fn link(&self, step: &Step) -> Result<(), String> {
+    fn check_link(&self, step: &Step) -> Result<(), String> {
         let is_link_fault = matches!(
             step.verb,
             StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Relay(_) | StepAction::Intrude(_)
@@ -145,7 +145,7 @@ impl<'p> KnownNames<'p> {
         }
     }
 
-    fn expect(&self, expect: &'p Expect) -> Result<(), String> {
+    fn check_expectation(&self, expect: &'p Expect) -> Result<(), String> {
         if expect.converged == Some(false) {
             return Err("`converged` must be true; `false` is not supported".into());
         }
@@ -169,7 +169,7 @@ impl Plan {
     pub fn parse(file: &str, text: &str) -> Result<Plan, PlanError> {
         let text = symbolon_engine::text::normalize(text);
         let plan = read::read(file, &text)?;
-        check(file, &text, &plan)?;
+        validate_plan(file, &text, &plan)?;
         Ok(plan)
     }
 }

@@ -21,7 +21,7 @@ impl ScriptRunner {
         let probe = self.probe();
         for who in self.ledger.users.keys() {
             for app in self.ledger.secrets.keys() {
-                let verdict = probe.ask(ExplainAccess { user: who.to_string(), client: app.to_string() })?;
+                let verdict = probe.evaluate(ExplainAccess { user: who.to_string(), client: app.to_string() })?;
                 let may = self.ledger.unmet_reason(Precondition::MayUse(*who, *app, 1)).is_none();
                 ensure!(
                     verdict.barred.is_none() == may,
@@ -33,57 +33,59 @@ impl ScriptRunner {
         Ok(())
     }
 
-    pub async fn membership(&mut self) -> Result<()> {
+    pub async fn toggle_membership(&mut self) -> Result<()> {
         let group = self.one_of(&[GROUPS[0], GROUPS[1], HELPERS, ADMINS]);
         let belongs = self.account().groups.insert(group);
         if !belongs {
             self.account().groups.remove(group);
-            self.ledger.end(Dependency::Membership(self.who, group), "its creator has since lost their role");
+            self.ledger
+                .revoke_dependents(Dependency::Membership(self.who, group), "its creator has since lost their role");
         }
-        self.ask(SetMembership { user: self.name(), group: group.into(), belongs }).await
+        self.request(SetMembership { user: self.name(), group: group.into(), belongs }).await
     }
 
     pub async fn delete_group(&mut self) -> Result<()> {
         ensure!(
-            self.probe().ask(DeleteGroup { name: ADMINS.into() }).is_err(),
+            self.probe().evaluate(DeleteGroup { name: ADMINS.into() }).is_err(),
             "the administrators' group can be deleted"
         );
         let group = self.one_of(&GROUPS);
-        self.ask(DeleteGroup { name: group.into() }).await?;
+        self.request(DeleteGroup { name: group.into() }).await?;
         self.ledger.users.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
-        self.ask(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
+        self.request(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
     }
 
-    pub async fn restrict(&mut self) -> Result<()> {
+    pub async fn restrict_app(&mut self) -> Result<()> {
         let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
         let rule = ExpectedRule { groups, wants_second_factor: self.once_in(5) };
-        self.ask(rule.edit_request(self.app)).await?;
+        self.request(rule.edit_request(self.app)).await?;
         // Editing one field of the client must leave the rest of its access rule unchanged.
         let profile = if self.once_in(2) { json!({ "for": rule.groups }) } else { json!({ "client_name": "new" }) };
-        self.ask(EditClient { id: self.app.to_string(), profile }).await?;
+        self.request(EditClient { id: self.app.to_string(), profile }).await?;
         self.ledger.rules.insert(self.app, vec![rule]);
         Ok(())
     }
 
-    pub fn denial(&self, denied: bool) -> SetDenial {
+    pub fn denial_request(&self, denied: bool) -> SetDenial {
         SetDenial { user: self.name(), client: self.app.to_string(), denied, by: "operator".into() }
     }
 
-    pub async fn deny(&mut self) -> Result<()> {
+    pub async fn toggle_denial(&mut self) -> Result<()> {
         let app = self.app;
         let denied = self.account().denied.insert(app);
         if !denied {
             self.account().denied.remove(&app);
         }
-        self.ledger.end(Dependency::Access(self.who, app), "the user has since been denied access to the app");
-        self.ask(self.denial(denied)).await
+        self.ledger
+            .revoke_dependents(Dependency::Access(self.who, app), "the user has since been denied access to the app");
+        self.request(self.denial_request(denied)).await
     }
 
     pub async fn revoke_consent(&mut self) -> Result<()> {
         let app = self.app;
         self.replica.request(RevokeConsent { user: self.name(), client: app.to_string() }).await?;
         self.account().consents.retain(|(other, _)| *other != app);
-        self.ledger.end(Dependency::Access(self.who, app), "the user revoked consent for the app");
+        self.ledger.revoke_dependents(Dependency::Access(self.who, app), "the user revoked consent for the app");
         Ok(())
     }
 }

@@ -14,7 +14,7 @@ impl ScriptRunner {
             return Ok(());
         }
         self.replica.await_agreement().await;
-        match self.below(3) {
+        match self.random_below(3) {
             0 => self.conflicting_passwords().await,
             1 => self.conflicting_addresses().await,
             _ => self.reset_against_recovery_code().await,
@@ -23,9 +23,9 @@ impl ScriptRunner {
 
     /// Neither of two concurrent passwords may work. A third one resolves the conflict.
     async fn conflicting_passwords(&mut self) -> Result<()> {
-        let (who, passwords) = (self.who, [self.probe().unique(), self.probe().unique()]);
+        let (who, passwords) = (self.who, [self.probe().unique_string(), self.probe().unique_string()]);
         self.replica.spawn_at_peer(new_password(self.name(), &passwords[1]));
-        self.ask(new_password(self.name(), &passwords[0])).await?;
+        self.request(new_password(self.name(), &passwords[0])).await?;
         self.replica.await_agreement().await;
         let works = passwords.iter().any(|password| self.probe().log_in(who, password).is_some());
         ensure!(!works, "a password for {who} was accepted although another one was set concurrently");
@@ -36,15 +36,16 @@ impl ScriptRunner {
     async fn conflicting_addresses(&mut self) -> Result<()> {
         let (who, Account { email, password, .. }) = (self.who, self.account().clone());
         let edit = |profile| EditUser { name: who.to_string(), profile, password: None };
-        let corrected = json!({ "email": format!("{}@example.org", self.probe().unique()), "email_verified": true });
-        let mut edits = [edit(corrected), edit(json!({ "nickname": self.probe().unique() }))];
-        edits.rotate_left(self.below(2) as usize);
+        let corrected =
+            json!({ "email": format!("{}@example.org", self.probe().unique_string()), "email_verified": true });
+        let mut edits = [edit(corrected), edit(json!({ "nickname": self.probe().unique_string() }))];
+        edits.rotate_left(self.random_below(2) as usize);
         let [here, there] = edits;
         self.replica.spawn_at_peer(there);
-        self.ask(here).await?;
+        self.request(here).await?;
         self.replica.await_agreement().await;
         let probe = self.probe();
-        let is_mailed = probe.ask(ForgotPassword { typed: self.name() }).is_some_and(|link| link.email == email);
+        let is_mailed = probe.evaluate(ForgotPassword { typed: self.name() }).is_some_and(|link| link.email == email);
         ensure!(
             !is_mailed && probe.log_in(&email, &password).is_none(),
             "a concurrent edit restored {who}'s previous email address and marked it as verified"
@@ -58,17 +59,17 @@ impl ScriptRunner {
             self.add_authenticator().await?;
             self.replica.await_agreement().await;
         }
-        let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
+        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else { return Ok(()) };
         let Some((_, code)) = self.next_recovery_code()? else { return Ok(()) };
         self.replica.spawn_at_peer(VerifySecondFactor { ticket, proof: factors::code_proof(&code) });
-        self.ask(ResetFactors { name: self.name() }).await?;
+        self.request(ResetFactors { name: self.name() }).await?;
         self.replica.await_agreement().await;
         let account = self.account();
         (account.authenticator, account.passkey, account.recovery_codes) = (None, None, Vec::new());
         for tie in
             [Dependency::Sessions(self.who), Dependency::Passkey(self.who), Dependency::RecoveryCodes(self.who)]
         {
-            self.ledger.end(tie, "the user's second factors were reset");
+            self.ledger.revoke_dependents(tie, "the user's second factors were reset");
         }
         self.verify_ledger().await
     }

@@ -9,7 +9,7 @@ use super::*;
 
 impl Probe {
     pub fn log_in(&self, name: impl ToString, password: &str) -> Option<FirstFactorResult> {
-        self.ask(LogIn { username: name.to_string(), password: password.to_owned().into() }).ok()
+        self.evaluate(LogIn { username: name.to_string(), password: password.to_owned().into() }).ok()
     }
 }
 
@@ -29,19 +29,19 @@ impl ScriptRunner {
             None => self.create_user().await,
             Some(account) if account.is_disabled && self.once_in(2) => {
                 self.account().is_disabled = false;
-                self.ask(SetDisabled { name: self.name(), disabled: false }).await
+                self.request(SetDisabled { name: self.name(), disabled: false }).await
             }
             Some(_) => Ok(()),
         }
     }
 
     async fn create_user(&mut self) -> Result<()> {
-        let (who, password) = (self.who, self.probe().unique());
-        let email = format!("{}@example.org", self.probe().unique());
+        let (who, password) = (self.who, self.probe().unique_string());
+        let email = format!("{}@example.org", self.probe().unique_string());
         let profile = json!({ "name": who, "email": email, "email_verified": true, "phone_number": "+15550100" });
         let account = Account {
             number: self.ledger.script_count,
-            sub: self.ask(new_user(&self.name(), &password, profile)).await?,
+            sub: self.request(new_user(&self.name(), &password, profile)).await?,
             password: password.clone(),
             email,
             is_email_verified: true,
@@ -58,7 +58,7 @@ impl ScriptRunner {
         self.ledger.users.insert(who, account);
         for name in [self.name(), self.name().to_uppercase(), format!("{who} ")] {
             ensure!(
-                self.probe().ask(new_user(&name, &password, json!({}))).is_err(),
+                self.probe().evaluate(new_user(&name, &password, json!({}))).is_err(),
                 "user {name:?} can be created although {who} exists"
             );
         }
@@ -69,8 +69,8 @@ impl ScriptRunner {
     /// Records a new password in the ledger, and revokes the previous one and all of the user's sessions and tokens.
     pub fn track_password(&mut self, password: String) -> Result<()> {
         let who = self.who;
-        self.ledger.end(Dependency::Password(who), "it was replaced");
-        self.ledger.end(Dependency::Sessions(who), "the password has since been changed");
+        self.ledger.revoke_dependents(Dependency::Password(who), "it was replaced");
+        self.ledger.revoke_dependents(Dependency::Sessions(who), "the password has since been changed");
         self.account().password = password.clone();
         let credential = Credential::new(format!("{who}'s password"), move |probe, ledger| {
             let outcome = probe.log_in(who, &password);
@@ -84,7 +84,7 @@ impl ScriptRunner {
         self.track(
             credential
                 .ends_with([Dependency::Password(who), Dependency::Account(who)])
-                .needs(Precondition::Enabled(who)),
+                .requires(Precondition::Enabled(who)),
         )
         .map(drop)
     }
@@ -105,24 +105,24 @@ impl ScriptRunner {
         });
         let credential = credential
             .ends_with([Dependency::Address(who), Dependency::Account(who)])
-            .needs(Precondition::Enabled(who));
+            .requires(Precondition::Enabled(who));
         self.account().address_number = self.track(credential)?;
         Ok(())
     }
 
     pub async fn change_address(&mut self) -> Result<()> {
-        let (email, is_verified) = (format!("{}@example.org", self.probe().unique()), self.once_in(2));
+        let (email, is_verified) = (format!("{}@example.org", self.probe().unique_string()), self.once_in(2));
         let profile = json!({ "email": email, "email_verified": is_verified });
-        self.ask(EditUser { name: self.name(), profile, password: None }).await?;
+        self.request(EditUser { name: self.name(), profile, password: None }).await?;
         self.account().email = email;
         self.account().is_email_verified = is_verified;
-        self.ledger.end(Dependency::Address(self.who), "it was replaced");
+        self.ledger.revoke_dependents(Dependency::Address(self.who), "it was replaced");
         self.track_address()
     }
 
     pub async fn set_password(&mut self) -> Result<()> {
-        let password = self.probe().unique();
-        self.ask(new_password(self.name(), &password)).await?;
+        let password = self.probe().unique_string();
+        self.request(new_password(self.name(), &password)).await?;
         self.track_password(password)
     }
 
@@ -132,27 +132,27 @@ impl ScriptRunner {
             session: browser.session.clone(),
             password: password.to_owned().into(),
         };
-        ensure!(self.probe().ask(change("too short")).is_err(), "a nine-character password was accepted");
-        let password = self.probe().unique();
+        ensure!(self.probe().evaluate(change("too short")).is_err(), "a nine-character password was accepted");
+        let password = self.probe().unique_string();
         self.change_account(|| change(&password)).await?;
         self.track_password(password)?;
         self.continue_session(browser).await
     }
 
-    pub async fn disable(&mut self) -> Result<()> {
-        self.ask(SetDisabled { name: self.name(), disabled: true }).await?;
+    pub async fn disable_user(&mut self) -> Result<()> {
+        self.request(SetDisabled { name: self.name(), disabled: true }).await?;
         self.account().is_disabled = true;
-        self.ledger.end(Dependency::Sessions(self.who), "the user has since been disabled");
+        self.ledger.revoke_dependents(Dependency::Sessions(self.who), "the user has since been disabled");
         Ok(())
     }
 
     pub async fn delete_user(&mut self) -> Result<()> {
         let protected = DeleteUser { name: testkit::USER.into() };
-        ensure!(self.probe().ask(protected).is_err(), "a protected user can be deleted");
-        self.ask(DeleteUser { name: self.name() }).await?;
+        ensure!(self.probe().evaluate(protected).is_err(), "a protected user can be deleted");
+        self.request(DeleteUser { name: self.name() }).await?;
         self.ledger.users.remove(&self.who);
         for dependency in [Dependency::Account(self.who), Dependency::Sessions(self.who)] {
-            self.ledger.end(dependency, "the user was deleted");
+            self.ledger.revoke_dependents(dependency, "the user was deleted");
         }
         Ok(())
     }

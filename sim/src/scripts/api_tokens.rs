@@ -20,11 +20,11 @@ pub(super) struct TrackedToken {
 }
 
 impl TrackedToken {
-    pub fn revocation(&self) -> RevokeApiToken {
+    pub fn revoke_request(&self) -> RevokeApiToken {
         RevokeApiToken { id: self.id.clone() }
     }
 
-    fn transfer(&self, owner: &str) -> TransferApiToken {
+    fn transfer_request(&self, owner: &str) -> TransferApiToken {
         TransferApiToken { id: self.id.clone(), owner: owner.to_owned(), by: Actor::User(USER.into()) }
     }
 }
@@ -35,14 +35,14 @@ fn set_disabled(name: &str, disabled: bool) -> SetDisabled {
 
 impl Probe {
     fn accepts_api_token(&self, token: &str) -> bool {
-        self.ask(AuthenticateApiToken { token: token.to_owned().into() }).is_ok()
+        self.evaluate(AuthenticateApiToken { token: token.to_owned().into() }).is_ok()
     }
 }
 
 impl ScriptRunner {
     fn token_request(&self, owner: &str, role: TokenRole, grants: &[TokenGrant]) -> CreateApiToken {
         CreateApiToken {
-            name: format!("script-{}", self.probe().unique()),
+            name: format!("script-{}", self.probe().unique_string()),
             role,
             grants: grants.iter().copied().collect(),
             lifetime: Duration::from_secs(self.one_of(&[1, 5, 366]) * DAY_S),
@@ -53,7 +53,7 @@ impl ScriptRunner {
 
     /// Whether the cluster offers API tokens. It does not while a member runs an older version.
     pub fn has_api_tokens(&self) -> bool {
-        let answer = self.probe().ask(self.token_request(USER, TokenRole::ReadOnly, &[]));
+        let answer = self.probe().evaluate(self.token_request(USER, TokenRole::ReadOnly, &[]));
         !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
     }
 
@@ -61,7 +61,7 @@ impl ScriptRunner {
     pub async fn add_token_owner(&self, prefix: &str) -> Result<String> {
         let name = format!("{prefix}{}", self.ledger.script_count);
         let groups = [ADMINS.to_owned()].into();
-        self.ask(AddUser { name: name.clone(), profile: json!({}), groups, password: None }).await?;
+        self.request(AddUser { name: name.clone(), profile: json!({}), groups, password: None }).await?;
         Ok(name)
     }
 
@@ -74,14 +74,15 @@ impl ScriptRunner {
     ) -> Result<TrackedToken> {
         let request = self.token_request(owner, role, grants);
         let lifetime_s = request.lifetime.as_secs();
-        let created = self.ask(request).await?;
+        let created = self.request(request).await?;
         let (id, token) = (created.id, created.token.to_string());
         let altered = format!("{}{}", &token[..token.len() - 1], if token.ends_with('A') { 'Q' } else { 'A' });
         ensure!(!self.probe().accepts_api_token(&altered), "an API token is accepted with a wrong secret");
         let tracked = token.clone();
         let credential =
             Credential::new(format!("{owner}'s API token"), move |probe, _| Ok(probe.accepts_api_token(&tracked)));
-        let number = self.track(credential.ends_with([Dependency::Everything]).until(self.now_s() + lifetime_s))?;
+        let number =
+            self.track(credential.ends_with([Dependency::Everything]).expires_at(self.now_s() + lifetime_s))?;
         Ok(TrackedToken { id, token, number })
     }
 
@@ -94,7 +95,7 @@ impl ScriptRunner {
 
     /// Records that a token has ended, and checks that this node refuses it.
     pub fn expect_token_ended(&mut self, tracked: &TrackedToken, why: &'static str) -> Result<()> {
-        self.ledger.end(Dependency::Credential(tracked.number), why);
+        self.ledger.revoke_dependents(Dependency::Credential(tracked.number), why);
         self.ledger.present_just_ended(&self.probe())
     }
 
@@ -107,14 +108,17 @@ impl ScriptRunner {
         if self.replica.has_peer() {
             let tracked = self.replicated_token(USER).await?;
             self.replica.isolate();
-            self.replica.spawn_at_peer(tracked.revocation());
-            self.ask(tracked.transfer(&new_owner)).await?;
+            self.replica.spawn_at_peer(tracked.revoke_request());
+            self.request(tracked.transfer_request(&new_owner)).await?;
             self.replica.rejoin().await;
             self.expect_token_ended(&tracked, "it was revoked while another node transferred it")?;
         }
         let tracked = self.replicated_token(USER).await?;
-        self.ask(tracked.revocation()).await?;
-        ensure!(self.probe().ask(tracked.transfer(&new_owner)).is_err(), "a revoked API token can be transferred");
+        self.request(tracked.revoke_request()).await?;
+        ensure!(
+            self.probe().evaluate(tracked.transfer_request(&new_owner)).is_err(),
+            "a revoked API token can be transferred"
+        );
         self.expect_token_ended(&tracked, "it was revoked")
     }
 
@@ -125,15 +129,15 @@ impl ScriptRunner {
         }
         let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
         let (lost, kept) = (self.replicated_token(&owner).await?, self.replicated_token(&owner).await?);
-        self.ask(kept.transfer(&new_owner)).await?;
-        self.ask(set_disabled(&owner, true)).await?;
-        self.ask(set_disabled(&owner, false)).await?;
+        self.request(kept.transfer_request(&new_owner)).await?;
+        self.request(set_disabled(&owner, true)).await?;
+        self.request(set_disabled(&owner, false)).await?;
         self.expect_token_ended(&lost, "its owner has since been disabled")?;
         if self.replica.has_peer() {
             self.disable_across_partition(&owner, &new_owner).await?;
         }
         let lost = self.replicated_token(&owner).await?;
-        self.ask(DeleteUser { name: owner }).await?;
+        self.request(DeleteUser { name: owner }).await?;
         self.add_token_owner("owner").await?;
         self.expect_token_ended(&lost, "its owner was deleted")?;
         self.verify_ledger().await
@@ -144,14 +148,14 @@ impl ScriptRunner {
         let known = self.replicated_token(owner).await?;
         self.replica.isolate();
         self.replica.spawn_at_peer(set_disabled(owner, true));
-        self.ask(known.transfer(new_owner)).await?;
+        self.request(known.transfer_request(new_owner)).await?;
         let new = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
         let new_and_transferred = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
         self.replica.spawn_at_peer(set_disabled(owner, false));
-        self.ask(new_and_transferred.transfer(new_owner)).await?;
+        self.request(new_and_transferred.transfer_request(new_owner)).await?;
         self.replica.rejoin().await;
         // A slow peer may have decided the second request before the first one was durable.
-        self.ask(set_disabled(owner, false)).await?;
+        self.request(set_disabled(owner, false)).await?;
         [known, new, new_and_transferred]
             .iter()
             .try_for_each(|tracked| self.expect_token_ended(tracked, "another node concurrently disabled its owner"))

@@ -67,7 +67,7 @@ const REVOCATION_CAUSES: [RevocationCause; 9] = [
 ];
 
 /// A user and an app that exist only for one script.
-struct Owner {
+struct AppPasswordOwner {
     user: String,
     password: String,
     client: String,
@@ -75,7 +75,7 @@ struct Owner {
 
 impl Probe {
     fn accepts_app_password(&self, client: &str, user: &str, password: &str) -> bool {
-        self.ask(AppPasswordProbe { client: client.into(), user: user.into(), password: password.into() })
+        self.evaluate(AppPasswordProbe { client: client.into(), user: user.into(), password: password.into() })
     }
 }
 
@@ -96,30 +96,30 @@ impl ScriptRunner {
         let request = CreateAppPassword {
             session: session.clone(),
             client: client.clone(),
-            name: format!("phone-{}", self.probe().unique()),
+            name: format!("phone-{}", self.probe().unique_string()),
             lifetime: lifetime_s.map(Duration::from_secs),
         };
-        let created = self.ask(request).await?;
-        let held =
+        let created = self.request(request).await?;
+        let tracked =
             TrackedAppPassword { id: created.id, user, client, password: created.password.to_string(), number: 0 };
-        self.misuse_app_password(&held)?;
-        let kept = held.clone();
-        let mut credential = Credential::new(format!("{}'s app password", held.user), move |probe, _| {
+        self.misuse_app_password(&tracked)?;
+        let kept = tracked.clone();
+        let mut credential = Credential::new(format!("{}'s app password", tracked.user), move |probe, _| {
             Ok(probe.accepts_app_password(&kept.client, &kept.user, &kept.password))
         });
-        if held.user == self.name() {
+        if tracked.user == self.name() {
             let factors = if session.is_mfa() { 2 } else { 1 };
-            credential = credential.for_user(self.who).needs(Precondition::MeetsPolicy(self.who, factors));
+            credential = credential.for_user(self.who).requires(Precondition::MeetsPolicy(self.who, factors));
         }
         if let Some(lifetime_s) = lifetime_s {
-            credential = credential.until(self.now_s() + lifetime_s);
+            credential = credential.expires_at(self.now_s() + lifetime_s);
         }
-        Ok(TrackedAppPassword { number: self.track(credential.ends_with([Dependency::Everything]))?, ..held })
+        Ok(TrackedAppPassword { number: self.track(credential.ends_with([Dependency::Everything]))?, ..tracked })
     }
 
     /// Records that a password has ended, and checks that this node refuses it.
-    pub fn expect_app_password_ended(&mut self, held: &TrackedAppPassword, why: &'static str) -> Result<()> {
-        self.ledger.end(Dependency::Credential(held.number), why);
+    pub fn expect_app_password_ended(&mut self, tracked: &TrackedAppPassword, why: &'static str) -> Result<()> {
+        self.ledger.revoke_dependents(Dependency::Credential(tracked.number), why);
         self.ledger.present_just_ended(&self.probe())
     }
 
@@ -139,7 +139,7 @@ impl ScriptRunner {
 
     async fn add_ldap_app(&self, id: &str) -> Result<()> {
         let client = new_client(&json!({ "client_name": id, "ldap": true }))?;
-        self.ask(CreateClientWithOptions(
+        self.request(CreateClientWithOptions(
             client,
             ClientOptions { id: Some(id.to_owned()), ..ClientOptions::default() },
         ))
@@ -165,14 +165,14 @@ impl ScriptRunner {
             name: "laptop".into(),
             lifetime: None,
         };
-        let is_refused = self.probe().later(6 * MINUTE_S).ask(request(&own)).is_err();
+        let is_refused = self.probe().advanced_by(6 * MINUTE_S).evaluate(request(&own)).is_err();
         ensure!(is_refused, "an app password is created without a recent sign-in");
-        self.ask(EditClient { id: own.clone(), profile: json!({ "for": [] }) }).await?;
-        let is_closed =
-            !self.probe().accepts_app_password(&own, &user, &password) && self.probe().ask(request(&own)).is_err();
+        self.request(EditClient { id: own.clone(), profile: json!({ "for": [] }) }).await?;
+        let is_closed = !self.probe().accepts_app_password(&own, &user, &password)
+            && self.probe().evaluate(request(&own)).is_err();
         ensure!(is_closed, "an app password bypasses the app's access rule");
-        self.ask(EditClient { id: own, profile: json!({ "for": null }) }).await?;
-        self.ask(DeleteClient { id: other }).await?;
+        self.request(EditClient { id: own, profile: json!({ "for": null }) }).await?;
+        self.request(DeleteClient { id: other }).await?;
         self.verify_ledger().await
     }
 
@@ -182,29 +182,30 @@ impl ScriptRunner {
             return Ok(());
         }
         let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
-        let mut owner = Owner { user, password: self.probe().unique(), client };
-        self.ask(new_user(&owner.user, &owner.password, json!({}))).await?;
+        let mut owner = AppPasswordOwner { user, password: self.probe().unique_string(), client };
+        self.request(new_user(&owner.user, &owner.password, json!({}))).await?;
         self.add_ldap_app(&owner.client).await?;
         for ending in REVOCATION_CAUSES {
             let session = self.session_of_owner(&owner).await?;
-            let held = self.create_app_password(&session, &owner.client).await?;
-            self.end_and_undo(ending, &mut owner, &held).await?;
-            self.expect_app_password_ended(&held, "it was revoked").with_context(|| format!("after {ending:?}"))?;
+            let tracked = self.create_app_password(&session, &owner.client).await?;
+            self.end_and_undo(ending, &mut owner, &tracked).await?;
+            self.expect_app_password_ended(&tracked, "it was revoked")
+                .with_context(|| format!("after {ending:?}"))?;
         }
         if self.replica.has_peer() {
             let session = self.session_of_owner(&owner).await?;
             self.replica.await_agreement().await;
             self.replica.isolate();
             self.replica.spawn_at_peer(RevokeAppPasswords { user: owner.user.clone(), id: None });
-            let held = self.create_app_password(&session, &owner.client).await?;
+            let tracked = self.create_app_password(&session, &owner.client).await?;
             self.replica.rejoin().await;
-            self.expect_app_password_ended(&held, "another node concurrently revoked all of them")?;
+            self.expect_app_password_ended(&tracked, "another node concurrently revoked all of them")?;
         }
-        self.ask(DeleteClient { id: owner.client }).await
+        self.request(DeleteClient { id: owner.client }).await
     }
 
-    async fn session_of_owner(&self, owner: &Owner) -> Result<Session> {
-        match self.ask(LogIn { username: owner.user.clone(), password: owner.password.clone().into() }).await? {
+    async fn session_of_owner(&self, owner: &AppPasswordOwner) -> Result<Session> {
+        match self.request(LogIn { username: owner.user.clone(), password: owner.password.clone().into() }).await? {
             FirstFactorResult::In(logged_in) => Ok(logged_in.session),
             FirstFactorResult::Half(_) => bail!("a second factor is required, but the user has none"),
         }
@@ -213,35 +214,37 @@ impl ScriptRunner {
     async fn end_and_undo(
         &self,
         ending: RevocationCause,
-        owner: &mut Owner,
-        held: &TrackedAppPassword,
+        owner: &mut AppPasswordOwner,
+        tracked: &TrackedAppPassword,
     ) -> Result<()> {
         let (user, client) = (owner.user.clone(), owner.client.clone());
         match ending {
-            RevocationCause::Revocation => self.ask(RevokeAppPasswords { user, id: Some(held.id.clone()) }).await,
-            RevocationCause::RevokeAll => self.ask(RevokeAppPasswords { user, id: None }).await,
-            RevocationCause::SignOut => self.ask(EndSessions { user }).await,
+            RevocationCause::Revocation => {
+                self.request(RevokeAppPasswords { user, id: Some(tracked.id.clone()) }).await
+            }
+            RevocationCause::RevokeAll => self.request(RevokeAppPasswords { user, id: None }).await,
+            RevocationCause::SignOut => self.request(EndSessions { user }).await,
             RevocationCause::Disabling => {
-                self.ask(SetDisabled { name: user.clone(), disabled: true }).await?;
-                self.ask(SetDisabled { name: user, disabled: false }).await
+                self.request(SetDisabled { name: user.clone(), disabled: true }).await?;
+                self.request(SetDisabled { name: user, disabled: false }).await
             }
             RevocationCause::PasswordReset => {
-                owner.password = self.probe().unique();
-                self.ask(new_password(user, &owner.password)).await
+                owner.password = self.probe().unique_string();
+                self.request(new_password(user, &owner.password)).await
             }
-            RevocationCause::FactorReset => self.ask(ResetFactors { name: user }).await,
+            RevocationCause::FactorReset => self.request(ResetFactors { name: user }).await,
             RevocationCause::Denial => {
                 let denial =
                     |denied| SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
-                self.ask(denial(true)).await?;
-                self.ask(denial(false)).await
+                self.request(denial(true)).await?;
+                self.request(denial(false)).await
             }
             RevocationCause::UserDeletion => {
-                self.ask(DeleteUser { name: user.clone() }).await?;
-                self.ask(new_user(&user, &owner.password, json!({}))).await.map(drop)
+                self.request(DeleteUser { name: user.clone() }).await?;
+                self.request(new_user(&user, &owner.password, json!({}))).await.map(drop)
             }
             RevocationCause::AppDeletion => {
-                self.ask(DeleteClient { id: client.clone() }).await?;
+                self.request(DeleteClient { id: client.clone() }).await?;
                 self.add_ldap_app(&client).await
             }
         }

@@ -18,7 +18,7 @@ pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
 
 impl App {
-    pub const FOR_PEOPLE: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
+    pub const USER_FACING: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
 
     pub(super) fn is_public(self) -> bool {
         matches!(self, App::Phone | App::Wallet)
@@ -32,7 +32,7 @@ impl App {
         matches!(self, App::Wallet | App::Bank)
     }
 
-    pub(super) fn address(self, path: &str) -> String {
+    pub(super) fn url(self, path: &str) -> String {
         format!("https://{self}.example/{path}")
     }
 
@@ -59,9 +59,9 @@ impl App {
             "access_token_ttl_s": self.access_ttl_s(),
             "access_token_claims": self.has_access_token_claims(),
             "authorization_details_types": ["payment"],
-            "redirect_uris": [self.address("back")],
-            "post_logout_redirect_uris": [self.address("bye")],
-            "backchannel_logout_uri": self.address("logout"),
+            "redirect_uris": [self.url("back")],
+            "post_logout_redirect_uris": [self.url("bye")],
+            "backchannel_logout_uri": self.url("logout"),
         });
         for (field, value) in self.profile_overrides().as_object().into_iter().flatten() {
             profile[field] = value.clone();
@@ -78,7 +78,7 @@ impl App {
             App::Shop => {
                 json!({ method: "client_secret_post", "consent_required": true, "subject_type": "pairwise" })
             }
-            App::Phone => json!({ method: "none", "redirect_uris": [self.address("back"), LOOPBACK] }),
+            App::Phone => json!({ method: "none", "redirect_uris": [self.url("back"), LOOPBACK] }),
             App::Wallet => json!({ method: "none", "dpop_bound_access_tokens": true }),
             App::Bank => json!({ method: "private_key_jwt", "jwks": keys, "fapi2": true }),
             App::Kiosk => json!({
@@ -96,7 +96,10 @@ impl App {
 
 /// The plain collection with this name.
 pub(crate) fn collection(name: &str) -> &'static CollectionInfo {
-    CollectionInfo::plain().find(|(kind, _)| kind.name == name).expect("errands name collections that exist").0
+    CollectionInfo::crud_collections()
+        .find(|(kind, _)| kind.name == name)
+        .expect("errands name collections that exist")
+        .0
 }
 
 impl ScriptRunner {
@@ -104,10 +107,10 @@ impl ScriptRunner {
     pub async fn prepare_apps(&mut self) -> Result<()> {
         if self.ledger.secrets.is_empty() {
             for scope in ["read", "write", "payroll", "register_clients"] {
-                self.put("scopes", scope, json!({ "description": scope })).await?;
+                self.put_item("scopes", scope, json!({ "description": scope })).await?;
             }
             for group in GROUPS.into_iter().chain([HELPERS]) {
-                self.ask(EditGroup { name: group.into(), fields: json!({}) }).await?;
+                self.request(EditGroup { name: group.into(), fields: json!({}) }).await?;
             }
         }
         for app in [App::Auditor, App::Stranger, App::Orders, App::Stock, self.app] {
@@ -123,39 +126,39 @@ impl ScriptRunner {
             return Ok(());
         }
         let given = ClientOptions { id: Some(app.to_string()), ..ClientOptions::default() };
-        let created = self.ask(CreateClientWithOptions(new_client(&app.profile())?, given)).await?;
+        let created = self.request(CreateClientWithOptions(new_client(&app.profile())?, given)).await?;
         self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
         self.ledger.registered_s = self.now_s();
         if matches!(app, App::Orders | App::Stranger) {
             let rule = json!({ "audience": [STOCK], "scopes": ["read", "email"] });
-            self.put("exchange_rules", &app.to_string(), rule).await?;
+            self.put_item("exchange_rules", &app.to_string(), rule).await?;
         }
         Ok(())
     }
 
-    pub async fn put(&self, name: &str, id: &str, fields: Value) -> Result<()> {
-        self.ask(PutItem { kind: collection(name), id: id.into(), fields }).await.map(drop)
+    pub async fn put_item(&self, name: &str, id: &str, fields: Value) -> Result<()> {
+        self.request(PutItem { kind: collection(name), id: id.into(), fields }).await.map(drop)
     }
 
     pub async fn rotate_secret(&mut self) -> Result<()> {
         let app = self.app;
         let Some(former) = self.current_secret() else { return Ok(()) };
         let secret = self
-            .ask(RotateSecret { id: app.to_string() })
+            .request(RotateSecret { id: app.to_string() })
             .await?
             .secret
             .context("the rotation returned no new client secret")?;
         self.ledger.secrets.insert(app, secret.to_string());
-        self.ledger.end(Dependency::FormerSecret(app), "it was rotated twice");
-        self.track(former.ends_with([Dependency::FormerSecret(app)]).until(self.now_s() + HOUR_S)).map(drop)
+        self.ledger.revoke_dependents(Dependency::FormerSecret(app), "it was rotated twice");
+        self.track(former.ends_with([Dependency::FormerSecret(app)]).expires_at(self.now_s() + HOUR_S)).map(drop)
     }
 
     pub async fn delete_app(&mut self) -> Result<()> {
         let app = self.app;
         self.current_secret().map(|secret| self.track(secret)).transpose()?;
-        self.ask(DeleteClient { id: app.to_string() }).await?;
+        self.request(DeleteClient { id: app.to_string() }).await?;
         self.ledger.secrets.remove(&app);
-        self.ledger.end(Dependency::App(app), "the app was deleted");
+        self.ledger.revoke_dependents(Dependency::App(app), "the app was deleted");
         self.ledger.users.values_mut().for_each(|account| account.consents.retain(|(other, _)| *other != app));
         self.ledger.sessions.iter_mut().for_each(|session| session.id_tokens.retain(|(other, _)| *other != app));
         Ok(())
@@ -166,7 +169,9 @@ impl ScriptRunner {
         let app = self.app;
         let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();
         let credential = Credential::new(format!("a previous client secret for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&Request::grant(probe, ledger, app, "client_credentials").with_secret(app, &secret)))
+            Ok(probe.issues_tokens(
+                &Request::for_grant(probe, ledger, app, "client_credentials").with_secret(app, &secret),
+            ))
         });
         Some(credential.ends_with([Dependency::App(app)]))
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::request::{
-    self, AnyAnswer, AnyQuestion, Outcome, Question, Work, WorkResult, WorkResults, downcast_answer,
+    self, AnyQuestion, AnyResponse, Outcome, Question, Work, WorkResult, WorkResults, downcast_answer,
 };
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
@@ -14,7 +14,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 use super::jobs;
 use super::ledger::Account;
 use super::*;
-use crate::environment::crypto::{SeededRandom, crypto};
+use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 
 /// The state of a running script.
@@ -38,8 +38,8 @@ pub(crate) struct Probe {
 impl ScriptRunner {
     pub fn new(replica: Transport, script: &Errand, mut ledger: Ledger) -> ScriptRunner {
         ledger.script_count += 1;
-        let crypto = crypto(Arc::new(SeededRandom::new(ledger.script_count as u64)));
-        let rng = Cell::new(KeyedRng::of(script.variant, 0));
+        let crypto = fake_crypto(Arc::new(SeededRandom::new(ledger.script_count as u64)));
+        let rng = Cell::new(KeyedRng::new(script.variant, 0));
         ScriptRunner { replica, ledger, who: script.person, app: script.app, rng, crypto }
     }
 
@@ -50,7 +50,7 @@ impl ScriptRunner {
     }
 
     /// Sends a real request to the node, and fails if the node refuses it.
-    pub async fn ask<T, E, Q>(&self, question: Q) -> Result<T>
+    pub async fn request<T, E, Q>(&self, question: Q) -> Result<T>
     where
         Q: Question<Answer = Result<T, E>>,
         E: Error + Send + Sync + 'static,
@@ -89,14 +89,14 @@ impl ScriptRunner {
     }
 
     pub fn one_of<T: Copy>(&self, all: &[T]) -> T {
-        all[self.below(all.len() as u64) as usize]
+        all[self.random_below(all.len() as u64) as usize]
     }
 
     pub fn once_in(&self, times: u64) -> bool {
-        self.below(times) == 0
+        self.random_below(times) == 0
     }
 
-    pub fn below(&self, end: u64) -> u64 {
+    pub fn random_below(&self, end: u64) -> u64 {
         self.rng.set(self.rng.get().at(1));
         self.rng.get().below(end)
     }
@@ -112,13 +112,13 @@ impl Probe {
     }
 
     /// A probe of the same state, with the clock advanced by `after_s` seconds.
-    pub fn later(&self, after_s: u64) -> Probe {
+    pub fn advanced_by(&self, after_s: u64) -> Probe {
         let now = Now { wall: Wall(self.now.wall.0 + after_s * 1000), tick: Tick(self.now.tick.0 + after_s * 1000) };
         Probe { now, ..self.clone() }
     }
 
     /// A random string that is unique within the run.
-    pub fn unique(&self) -> String {
+    pub fn unique_string(&self) -> String {
         format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
     }
 
@@ -132,21 +132,21 @@ impl Probe {
         })
     }
 
-    pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
-        self.ask_with(question, &mut jobs::work)
+    pub fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
+        self.evaluate_with(question, &mut jobs::work)
     }
 
-    /// The answer to a question that is about to be sent as a real request.
+    /// Predicts the response to a request that is about to be sent to the node.
     pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
         downcast_answer::<Q>(self.decide(question, &mut jobs::work))
     }
 
-    /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.
-    pub fn ask_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> WorkResult) -> Q::Answer {
+    /// Evaluates a request. `outside` performs the work that the node delegates, such as calls to other servers.
+    pub fn evaluate_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> WorkResult) -> Q::Answer {
         downcast_answer::<Q>(self.decide(&question, outside))
     }
 
-    fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyAnswer {
+    fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyResponse {
         let mut known = WorkResults::default();
         loop {
             let on = request::Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto };
@@ -154,8 +154,8 @@ impl Probe {
                 Outcome::Done { answer, .. } => return answer,
                 Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,
                 Outcome::Missing(wanted, _) => known.record_not_found(wanted),
-                Outcome::Work(Work::Settle(_)) => known.learn(WorkResult::Settled(true)),
-                Outcome::Work(work) => known.learn(outside(work)),
+                Outcome::Work(Work::Settle(_)) => known.record_result(WorkResult::Settled(true)),
+                Outcome::Work(work) => known.record_result(outside(work)),
             }
         }
     }

@@ -4,7 +4,7 @@ use symbolon_core::oauth::IssueToken;
 use symbolon_core::state::Identity;
 
 use super::grants::{Grant, GrantTerms};
-use super::keys::{claims_of, sha256, tamper};
+use super::keys::{sha256, tamper, unverified_claims};
 use super::request::Request;
 use super::*;
 
@@ -24,9 +24,9 @@ pub(super) struct IssuedCode {
 }
 
 impl IssuedCode {
-    fn redemption(&self, probe: &Probe, ledger: &Ledger, by: App) -> Request {
-        let request = Request::grant(probe, ledger, by, "authorization_code");
-        let request = request.with("code", &self.value).with("redirect_uri", self.terms.app.address("back"));
+    fn token_request(&self, probe: &Probe, ledger: &Ledger, by: App) -> Request {
+        let request = Request::for_grant(probe, ledger, by, "authorization_code");
+        let request = request.with("code", &self.value).with("redirect_uri", self.terms.app.url("back"));
         if self.has_pkce { request.with("code_verifier", VERIFIER) } else { request }
     }
 }
@@ -35,9 +35,9 @@ impl ScriptRunner {
     pub fn track_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
         let (who, app, tracked) = (self.who, self.app, code.clone());
         let credential = Credential::new(format!("{who}'s code for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&tracked.redemption(probe, ledger, app)))
+            Ok(probe.issues_tokens(&tracked.token_request(probe, ledger, app)))
         });
-        code.number = self.track(code.terms.bind(credential, self.now_s() + CODE_TTL_S))?;
+        code.number = self.track(code.terms.bind_to_session(credential, self.now_s() + CODE_TTL_S))?;
         self.ledger.codes.push(code.clone());
         Ok(code)
     }
@@ -49,17 +49,17 @@ impl ScriptRunner {
         let waiting = self.ledger.codes.iter().filter(|code| code.terms.belong_to(who, app)).find(is_usable);
         let code = if waiting.is_some() { waiting.cloned() } else { self.authorize().await? };
         let Some(code) = code else { return Ok(None) };
-        let request = code.redemption(&self.probe(), &self.ledger, app);
+        let request = code.token_request(&self.probe(), &self.ledger, app);
         self.try_wrong_redemptions(&code, &request).await?;
-        let reply = self.tokens(&request).await?;
-        self.ledger.end(Dependency::Credential(code.number), "it was already redeemed");
+        let reply = self.request_tokens(&request).await?;
+        self.ledger.revoke_dependents(Dependency::Credential(code.number), "it was already redeemed");
         let id_token = reply.id_token.clone().context("the response contains no ID token")?;
-        let claims = claims_of(&id_token);
+        let claims = unverified_claims(&id_token);
         ensure!(claims["nonce"] == code.nonce, "the ID token lacks the nonce from the authorization request");
         ensure!(json!(reply.session_state) == claims["sid"], "session_state differs from the ID token's sid");
         for browser in self.ledger.sessions.iter_mut().filter(|browser| browser.number == code.terms.browser.number) {
             let is_shared =
-                |(other, token): &(App, String)| *other != app && claims_of(token)["sid"] == claims["sid"];
+                |(other, token): &(App, String)| *other != app && unverified_claims(token)["sid"] == claims["sid"];
             ensure!(!browser.id_tokens.iter().any(is_shared), "two apps received the same sid for a session");
             browser.id_tokens.push((app, id_token.clone()));
         }
@@ -75,9 +75,9 @@ impl ScriptRunner {
     async fn try_wrong_redemptions(&self, code: &IssuedCode, valid: &Request) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
         let mut invalid = vec![
-            ("presented by another app", code.redemption(&probe, &self.ledger, App::Stranger)),
+            ("presented by another app", code.token_request(&probe, &self.ledger, App::Stranger)),
             ("that was altered", valid.with("code", tamper(&code.value))),
-            ("with a different redirect URI", valid.with("redirect_uri", app.address("back/more"))),
+            ("with a different redirect URI", valid.with("redirect_uri", app.url("back/more"))),
             ("without its redirect URI", valid.without("redirect_uri")),
             ("with an incorrect verifier", valid.with("code_verifier", tamper(VERIFIER))),
             ("with its challenge used as the verifier", valid.with("code_verifier", sha256(VERIFIER))),
@@ -89,12 +89,13 @@ impl ScriptRunner {
         invalid.extend(code.has_pkce.then(|| ("without its verifier", valid.without("code_verifier"))));
         invalid.extend((app == App::Bank).then(|| ("with a different DPoP key", valid.with_attacker_key(&probe))));
         // One flawed attempt is a real request instead of a probe, to check that it does not use up the code.
-        let attempt = invalid[self.below(invalid.len() as u64) as usize].1.clone();
+        let attempt = invalid[self.random_below(invalid.len() as u64) as usize].1.clone();
         probe.expect_rejected("a code", invalid.into_iter().chain(code.terms.excessive_requests(valid)))?;
         probe.expect_rejected("a code", valid.invalid_auth_variants(&probe, app))?;
         if app.uses_dpop() {
-            let [first, second, third] = [(); 3].map(|()| probe.unique());
-            let grants = |assertion, proof| probe.ask(IssueToken(valid.to_core_with_ids(assertion, proof))).is_ok();
+            let [first, second, third] = [(); 3].map(|()| probe.unique_string());
+            let grants =
+                |assertion, proof| probe.evaluate(IssueToken(valid.to_core_with_ids(assertion, proof))).is_ok();
             ensure!(
                 grants(&first, &first) && !grants(&second, &first),
                 "a DPoP proof was rejected on first use or accepted when replayed"
@@ -107,9 +108,9 @@ impl ScriptRunner {
     pub async fn redeem_again(&mut self) -> Result<()> {
         let Some(grant) = self.redeem().await? else { return Ok(()) };
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
-        let request = code.redemption(&self.probe(), &self.ledger, self.app);
-        ensure!(self.tokens(&request).await.is_err(), "a code can be redeemed twice");
-        self.ledger.end(Dependency::Grant(grant.code), "its code was redeemed twice");
+        let request = code.token_request(&self.probe(), &self.ledger, self.app);
+        ensure!(self.request_tokens(&request).await.is_err(), "a code can be redeemed twice");
+        self.ledger.revoke_dependents(Dependency::Grant(grant.code), "its code was redeemed twice");
         Ok(())
     }
 }

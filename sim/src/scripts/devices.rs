@@ -11,25 +11,28 @@ pub(super) const ADDRESS: &str = "198.51.100.24";
 const DEVICE_CODE_S: u64 = 10 * MINUTE_S;
 
 impl ScriptRunner {
-    pub async fn device(&mut self) -> Result<()> {
-        let Some(browser) = self.browser().await? else { return Ok(()) };
+    pub async fn run_device_flow(&mut self) -> Result<()> {
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_terms(&browser));
         let request = Request::from_app(&probe, &self.ledger, app, "/device_authorization");
         let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
         if app == App::Bank {
             let begin = AuthorizeDevice { presentation: request.to_core(&probe), address: ADDRESS.into() };
-            ensure!(probe.ask(begin).is_err(), "{app} can start a device grant, which its profile does not allow");
+            ensure!(
+                probe.evaluate(begin).is_err(),
+                "{app} can start a device grant, which its profile does not allow"
+            );
             return Ok(());
         }
         let ((code, typed), probe) = (self.begin_device(&request).await?, self.probe());
         let poll = move |probe: &Probe, ledger: &Ledger, by| {
-            Request::grant(probe, ledger, by, GRANT).with("device_code", &code)
+            Request::for_grant(probe, ledger, by, GRANT).with("device_code", &code)
         };
         let own = poll(&probe, &self.ledger, app);
-        ensure!(!probe.grants(&own), "a device received tokens before the user approved it");
-        let late = probe.later(DEVICE_CODE_S + ledger::MARGIN_S);
+        ensure!(!probe.issues_tokens(&own), "a device received tokens before the user approved it");
+        let late = probe.advanced_by(DEVICE_CODE_S + ledger::MARGIN_S);
         ensure!(
-            late.ask(FindDevice { typed: typed.clone() }).is_err(),
+            late.evaluate(FindDevice { typed: typed.clone() }).is_err(),
             "a user code is accepted after it has expired"
         );
         let answer = |client: App, allows| AnswerDevice {
@@ -39,32 +42,32 @@ impl ScriptRunner {
             allows,
         };
         ensure!(
-            probe.ask(answer(App::Stranger, true)).is_err(),
+            probe.evaluate(answer(App::Stranger, true)).is_err(),
             "an approval applies to an app other than the one shown on the page"
         );
         let allows = !self.once_in(4);
         let is_answered = self.replica.request(answer(app, allows)).await?.is_ok();
         ensure!(
-            !is_answered || self.probe().ask(answer(app, true)).is_err(),
+            !is_answered || self.probe().evaluate(answer(app, true)).is_err(),
             "a device request can be approved or denied twice"
         );
         if !allows || !self.may_use(app, browser.factors) {
             ensure!(
-                !self.probe().grants(&own),
+                !self.probe().issues_tokens(&own),
                 "a device received tokens for {who}, who denied the request or has no access to {app}"
             );
             return Ok(());
         }
         ensure!(
-            !self.probe().grants(&poll(&probe, &self.ledger, App::Stranger)),
+            !self.probe().issues_tokens(&poll(&probe, &self.ledger, App::Stranger)),
             "a device code was accepted for a different app"
         );
         self.account().consents.extend(terms.scopes.iter().map(|scope| (app, *scope)));
         let credential = Credential::new(format!("{who}'s device code for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&poll(probe, ledger, app)))
+            Ok(probe.issues_tokens(&poll(probe, ledger, app)))
         });
-        let number = self.track(terms.bind(credential, probe.now_s() + DEVICE_CODE_S))?;
-        let reply = self.tokens(&own).await?;
+        let number = self.track(terms.bind_to_session(credential, probe.now_s() + DEVICE_CODE_S))?;
+        let reply = self.request_tokens(&own).await?;
         self.track_grant(number, terms, reply)?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
@@ -78,7 +81,7 @@ impl ScriptRunner {
         let issue = IssueForLogin { session: browser.session, wish: Default::default() };
         if !self.may_use(app, 1) {
             ensure!(
-                self.probe().ask(issue).is_err(),
+                self.probe().evaluate(issue).is_err(),
                 "{who} obtained tokens for {app} with a password, despite having no access to it"
             );
             return Ok(());
@@ -88,7 +91,7 @@ impl ScriptRunner {
         let (first, session) = match self.replica.http() {
             Some(node) => (node.password_api("/api/login", credentials).await?, None),
             None => (
-                self.ask(issue).await?.sign().refresh_token.context("the response contains no refresh token")?,
+                self.request(issue).await?.sign().refresh_token.context("the response contains no refresh token")?,
                 Some(browser.number),
             ),
         };
@@ -98,13 +101,13 @@ impl ScriptRunner {
         }
         let credential =
             Credential::new(format!("a refresh token from {who}'s password sign-in"), move |probe, _| {
-                Ok(probe.ask(RenewLogin { renewal: renewal.clone() }).is_ok())
+                Ok(probe.evaluate(RenewLogin { renewal: renewal.clone() }).is_ok())
             });
         let credential = credential.for_app(who, app, 1).ends_with(session.map(Dependency::Credential));
-        let number = self.track(credential.until(self.now_s() + app.access_ttl_s()))?;
+        let number = self.track(credential.expires_at(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");
-            self.ledger.end(Dependency::Credential(number), "an old refresh token was reused");
+            self.ledger.revoke_dependents(Dependency::Credential(number), "an old refresh token was reused");
         }
         Ok(())
     }
@@ -113,7 +116,7 @@ impl ScriptRunner {
         match self.replica.http() {
             Some(node) => node.password_api("/api/refresh", json!({ "refresh": renewal })).await,
             None => self
-                .ask(RenewLogin { renewal })
+                .request(RenewLogin { renewal })
                 .await?
                 .sign()
                 .refresh_token

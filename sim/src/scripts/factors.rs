@@ -29,7 +29,7 @@ pub(super) fn code_proof(code: &str) -> FactorProof {
 impl Probe {
     /// Signs in with the user's current password and returns the second-factor ticket. Returns `None` if the sign-in
     /// fails or requires no second factor.
-    pub fn ticket(&self, ledger: &Ledger, who: ScriptUser) -> Option<Zeroizing<String>> {
+    pub fn second_factor_ticket(&self, ledger: &Ledger, who: ScriptUser) -> Option<Zeroizing<String>> {
         match self.log_in(who, &ledger.users.get(&who)?.password)? {
             FirstFactorResult::Half(ticket) => Some(ticket.0),
             FirstFactorResult::In(_) => None,
@@ -37,7 +37,7 @@ impl Probe {
     }
 
     fn try_second_factor(&self, ledger: &Ledger, who: ScriptUser, proof: FactorProof) -> Option<IssuedSession> {
-        self.ask(VerifySecondFactor { ticket: self.ticket(ledger, who)?, proof }).ok()
+        self.evaluate(VerifySecondFactor { ticket: self.second_factor_ticket(ledger, who)?, proof }).ok()
     }
 }
 
@@ -48,7 +48,7 @@ impl ScriptRunner {
         let secret =
             self.account().authenticator.clone().context("a second factor is required, but the user has none")?;
         ensure!(
-            probe.ask(OpenSession { cookie: ticket.clone() }).is_err(),
+            probe.evaluate(OpenSession { cookie: ticket.clone() }).is_err(),
             "a second-factor ticket is accepted as a session"
         );
         let others = self.ledger.users.get(&who.other()).and_then(|other| other.recovery_codes.first().cloned());
@@ -61,16 +61,16 @@ impl ScriptRunner {
             );
         }
         let credential = Credential::new(format!("{who}'s second-factor ticket"), move |probe, _| {
-            Ok(probe.ask(ReadTicket { ticket: tracked.clone() }).is_ok())
+            Ok(probe.evaluate(ReadTicket { ticket: tracked.clone() }).is_ok())
         });
-        self.track(credential.for_user(who).until(probe.now_s() + 5 * MINUTE_S))?;
+        self.track(credential.for_user(who).expires_at(probe.now_s() + 5 * MINUTE_S))?;
         let unused = match self.next_totp_code(&secret) {
             Some(code) => Some((self.track_totp_code(&code)?, code)),
             None => self.next_recovery_code()?,
         };
         let Some((number, code)) = unused else { return Ok(None) };
-        let logged_in = self.ask(VerifySecondFactor { ticket, proof: code_proof(&code) }).await?;
-        self.ledger.end(Dependency::Credential(number), "it was already used");
+        let logged_in = self.request(VerifySecondFactor { ticket, proof: code_proof(&code) }).await?;
+        self.ledger.revoke_dependents(Dependency::Credential(number), "it was already used");
         if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_trusted) {
             self.trust_browser().await?;
         }
@@ -103,13 +103,13 @@ impl ScriptRunner {
             Ok(probe.try_second_factor(ledger, who, code_proof(&tracked)).is_some())
         });
         let credential = credential.ends_with([Dependency::RecoveryCodes(who), Dependency::Account(who)]);
-        Ok(Some((self.track(credential.needs(Precondition::Enabled(who)))?, code)))
+        Ok(Some((self.track(credential.requires(Precondition::Enabled(who)))?, code)))
     }
 
     /// Replaces the user's recovery codes. One new code is never used, so that the ledger can check that it stays
     /// valid.
     fn track_recovery_codes(&mut self, codes: &PlainRecoveryCodes) -> Result<()> {
-        self.ledger.end(Dependency::RecoveryCodes(self.who), "it was replaced or removed");
+        self.ledger.revoke_dependents(Dependency::RecoveryCodes(self.who), "it was replaced or removed");
         self.account().recovery_codes = codes.iter().map(|code| code.to_string()).collect();
         self.next_recovery_code().map(drop)
     }
@@ -129,17 +129,17 @@ impl ScriptRunner {
             );
             let Some(IssuedSession { session, .. }) = enter(who) else { return Ok(false) };
             ensure!(
-                probe.ask(DisableSecondFactor { session }).is_err(),
+                probe.evaluate(DisableSecondFactor { session }).is_err(),
                 "the trusted-browser cookie is enough to turn off two-factor authentication"
             );
             Ok(true)
         });
-        self.track(credential.for_user(who).until(self.now_s() + 30 * DAY_S)).map(drop)
+        self.track(credential.for_user(who).expires_at(self.now_s() + 30 * DAY_S)).map(drop)
     }
 
     pub async fn add_authenticator(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
-        let started = self.ask(SetUpAuthenticator { session: browser.session.clone() }).await?;
+        let started = self.request(SetUpAuthenticator { session: browser.session.clone() }).await?;
         let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
         let Some(code) = self.next_totp_code(&secret) else { return Ok(()) };
         let confirm = |code: &str| ConfirmAuthenticator {
@@ -147,7 +147,10 @@ impl ScriptRunner {
             hidden: started.hidden.clone(),
             code: code.into(),
         };
-        ensure!(self.probe().ask(confirm("")).is_err(), "an authenticator app can be added without a valid code");
+        ensure!(
+            self.probe().evaluate(confirm("")).is_err(),
+            "an authenticator app can be added without a valid code"
+        );
         let codes = self.change_account(|| confirm(&code)).await?;
         self.account().authenticator = Some(secret);
         let again = self.probe().try_second_factor(&self.ledger, self.who, code_proof(&code));
@@ -170,10 +173,10 @@ impl ScriptRunner {
             let Some(browser) = self.sign_in().await? else { return Ok(()) };
             self.change_account(|| DisableSecondFactor { session: browser.session.clone() }).await?;
         } else {
-            self.ask(ResetFactors { name: self.name() }).await?;
+            self.request(ResetFactors { name: self.name() }).await?;
             self.account().passkey = None;
             for dependency in [Dependency::Sessions(self.who), Dependency::Passkey(self.who)] {
-                self.ledger.end(dependency, "the user's second factors were reset");
+                self.ledger.revoke_dependents(dependency, "the user's second factors were reset");
             }
         }
         self.account().authenticator = None;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use symbolon_core::oauth::TokenReply;
 
 use super::apps::{FILES, GROUPS, ORDERS};
-use super::keys::{certificate, claims_of, tamper};
+use super::keys::{certificate, tamper, unverified_claims};
 use super::request::{KIOSK_HOST, Request};
 use super::sessions::BrowserSession;
 use super::*;
@@ -41,17 +41,17 @@ pub(super) struct Grant {
     refresh: Vec<(usize, String)>,
 }
 
-pub(super) fn payment(amount: u64) -> Value {
+pub(super) fn payment_details(amount: u64) -> Value {
     json!([{ "type": "payment", "amount": amount }])
 }
 
 /// The scopes in the claims of a token.
-pub(super) fn scopes_in(claims: &Value) -> BTreeSet<&str> {
+pub(super) fn token_scopes(claims: &Value) -> BTreeSet<&str> {
     claims["scope"].as_str().unwrap_or_default().split_whitespace().collect()
 }
 
 fn refresh_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
-    Request::grant(probe, ledger, by, "refresh_token").with("refresh_token", token)
+    Request::for_grant(probe, ledger, by, "refresh_token").with("refresh_token", token)
 }
 
 impl Grant {
@@ -68,14 +68,14 @@ impl GrantTerms {
 
     /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
     /// credential outlives the session.
-    pub fn bind(&self, credential: Credential, expires_s: u64) -> Credential {
+    pub fn bind_to_session(&self, credential: Credential, expires_s: u64) -> Credential {
         let credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
         if self.scopes.contains(&OFFLINE) {
-            return credential.until(expires_s.min(self.given_s + OFFLINE_S));
+            return credential.expires_at(expires_s.min(self.given_s + OFFLINE_S));
         }
         credential
             .ends_with([Dependency::Credential(self.browser.number)])
-            .until(expires_s.min(self.browser.expires_s()))
+            .expires_at(expires_s.min(self.browser.expires_s()))
     }
 
     /// Variants of a token request that exceed the grant, each with a description.
@@ -83,7 +83,7 @@ impl GrantTerms {
         let resource = if self.is_narrow { FILES } else { "https://evil.example" };
         [
             ("with a different resource", request.with("resource", resource)),
-            ("with a different payment", request.with("authorization_details", payment(500))),
+            ("with a different payment", request.with("authorization_details", payment_details(500))),
         ]
     }
 
@@ -139,9 +139,10 @@ impl ScriptRunner {
         if let Some(token) = reply.refresh_token.filter(|token| refresh.last().is_none_or(|last| last.1 != *token)) {
             let tracked = token.clone();
             let credential = Credential::new(format!("{who}'s refresh token for {app}"), move |probe, ledger| {
-                Ok(probe.grants(&refresh_request(probe, ledger, app, &tracked)))
+                Ok(probe.issues_tokens(&refresh_request(probe, ledger, app, &tracked)))
             });
-            let credential = terms.bind(credential.ends_with([Dependency::Grant(code)]), self.now_s() + IDLE_S);
+            let credential =
+                terms.bind_to_session(credential.ends_with([Dependency::Grant(code)]), self.now_s() + IDLE_S);
             refresh.push((self.track(credential)?, token));
         }
         ensure!(!refresh.is_empty(), "{app} did not receive a refresh token");
@@ -151,10 +152,10 @@ impl ScriptRunner {
     }
 
     fn access_token(&self, terms: GrantTerms, token: String) -> Credential {
-        let (who, app, own) = (self.who, self.app, claims_of(&token));
+        let (who, app, own) = (self.who, self.app, unverified_claims(&token));
         let factors = terms.browser.factors;
         let credential = Credential::new(format!("{who}'s access token for {app}"), move |probe, ledger| {
-            let userinfo = probe.userinfo(&Request::userinfo(probe, ledger, app, &token));
+            let userinfo = probe.userinfo(&Request::for_userinfo(probe, ledger, app, &token));
             let found = probe.introspect(ledger, App::Auditor, &token);
             ensure!(
                 userinfo.is_some() == found.is_some(),
@@ -168,12 +169,12 @@ impl ScriptRunner {
             terms.check_access_claims(ledger, &found).context("the introspection response")?;
             terms.check_claims(ledger, &userinfo).map(|()| true)
         });
-        credential.for_app(who, app, factors).until(self.now_s() + app.access_ttl_s())
+        credential.for_app(who, app, factors).expires_at(self.now_s() + app.access_ttl_s())
     }
 
     fn check_id_token(&mut self, terms: &GrantTerms, reply: &TokenReply) -> Result<()> {
         let (app, claims) =
-            (self.app, claims_of(reply.id_token.as_deref().context("the response contains no ID token")?));
+            (self.app, unverified_claims(reply.id_token.as_deref().context("the response contains no ID token")?));
         ensure!(
             claims["iss"] == ISSUER && claims["aud"] == json!(app),
             "the ID token for {app} has the wrong issuer or audience"
@@ -189,7 +190,7 @@ impl ScriptRunner {
         GrantTerms { scopes, ..terms.clone() }.check_claims(&self.ledger, &claims).context("the ID token")?;
         let sub = claims["sub"].as_str().context("the ID token has no sub")?;
         ensure!(
-            claims_of(&reply.access_token)["sub"] == sub,
+            unverified_claims(&reply.access_token)["sub"] == sub,
             "the access token and the ID token identify different users"
         );
         let identity = (self.account().number, app == App::Shop);
@@ -205,14 +206,14 @@ impl ScriptRunner {
     }
 
     fn check_access_token(&self, terms: &GrantTerms, reply: &TokenReply) -> Result<()> {
-        let claims = claims_of(&reply.access_token);
-        let (scopes, given) = (scopes_in(&claims), terms.scopes.iter().copied().collect());
+        let claims = unverified_claims(&reply.access_token);
+        let (scopes, given) = (token_scopes(&claims), terms.scopes.iter().copied().collect());
         ensure!(scopes == given, "the access token has the scopes {scopes:?}, expected {given:?}");
         ensure!(
             !terms.is_narrow || claims["aud"] == ORDERS,
             "the access token's audience is not limited to the requested resource"
         );
-        let details = json!(terms.is_payment.then(|| payment(5)));
+        let details = json!(terms.is_payment.then(|| payment_details(5)));
         ensure!(claims["authorization_details"] == details, "the access token is for another payment");
         ensure!(reply.expires_in == self.app.access_ttl_s(), "expires_in does not match the token's lifetime");
         terms.check_access_claims(&self.ledger, &claims).context("the access token")
@@ -226,7 +227,7 @@ impl ScriptRunner {
                 "{by} can introspect a token issued to {app}"
             );
         }
-        let bearing = |token: &str| Request::userinfo(&probe, &self.ledger, app, token);
+        let bearing = |token: &str| Request::for_userinfo(&probe, &self.ledger, app, token);
         let valid = bearing(token);
         let mut invalid = vec![
             ("an altered token", bearing(&tamper(token))),
@@ -235,10 +236,10 @@ impl ScriptRunner {
         if let Some(proof) = &valid.proof {
             invalid.push(("a bound token without a proof", valid.with_proof(None)));
             invalid.push(("a proof signed with another key", valid.with_attacker_key(&probe)));
-            invalid.push(("a proof for another token", valid.with_proof(Some(proof.with("ath", "other")))));
+            invalid.push(("a proof for another token", valid.with_proof(Some(proof.with_claim("ath", "other")))));
             invalid.push((
                 "a proof without a token hash",
-                valid.with_proof(Some(keys::HONEST_KEY.proof(&probe, "/userinfo"))),
+                valid.with_proof(Some(keys::HONEST_KEY.dpop_proof(&probe, "/userinfo"))),
             ));
         }
         if valid.certificate.is_some() {
@@ -253,7 +254,7 @@ impl ScriptRunner {
     }
 
     /// Picks a grant of the current user and app with a valid refresh token, or redeems a code if there is none.
-    pub async fn grant(&mut self) -> Result<Option<Grant>> {
+    pub async fn pick_grant(&mut self) -> Result<Option<Grant>> {
         let is_good = |grant: &&Grant| {
             grant.terms.belong_to(self.who, self.app)
                 && grant.refresh.last().is_some_and(|last| self.is_valid(last.0))
@@ -262,8 +263,8 @@ impl ScriptRunner {
         if good.is_empty() { self.redeem().await } else { Ok(Some(self.one_of(&good).clone())) }
     }
 
-    pub async fn refresh(&mut self) -> Result<()> {
-        let Some(Grant { code, terms, refresh, .. }) = self.grant().await? else { return Ok(()) };
+    pub async fn refresh_grant(&mut self) -> Result<()> {
+        let Some(Grant { code, terms, refresh, .. }) = self.pick_grant().await? else { return Ok(()) };
         let ((number, token), older) = refresh.split_last().expect("a grant has a refresh token");
         let (app, probe) = (self.app, self.probe());
         let valid = refresh_request(&probe, &self.ledger, app, token);
@@ -278,29 +279,29 @@ impl ScriptRunner {
         probe.expect_rejected("a refresh token", valid.invalid_auth_variants(&probe, app))?;
         // Some apps send a list that includes scopes which they cannot get.
         let listed = valid.with("scope", format!("{} payroll unknown", terms.scopes.join(" ")));
-        let reply = self.tokens(if matches!(app, App::Shop | App::Phone) { &listed } else { &valid }).await?;
+        let reply = self.request_tokens(if matches!(app, App::Shop | App::Phone) { &listed } else { &valid }).await?;
         let next = reply.refresh_token.as_ref().context("the response to a refresh contains no refresh token")?;
         ensure!(app != App::Phone || next != token, "the refresh token for {app} was not rotated");
         self.track_grant(code, terms, reply)?;
         if app != App::Phone {
             return Ok(());
         }
-        self.ledger.shorten(*number, self.now_s() + RETRY_S);
+        self.ledger.cap_expiry(*number, self.now_s() + RETRY_S);
         let Some((number, copy)) = older.last() else { return Ok(()) };
-        self.ledger.end(Dependency::Credential(*number), "its successor was used");
+        self.ledger.revoke_dependents(Dependency::Credential(*number), "its successor was used");
         // An old token that has expired is only refused. Its reuse does not end the grant, so that case is skipped.
-        if self.once_in(2) && probe.grants(&valid.with("refresh_token", copy)) {
+        if self.once_in(2) && probe.issues_tokens(&valid.with("refresh_token", copy)) {
             ensure!(
-                self.tokens(&valid.with("refresh_token", copy)).await.is_err(),
+                self.request_tokens(&valid.with("refresh_token", copy)).await.is_err(),
                 "an old refresh token is accepted"
             );
-            self.ledger.end(Dependency::Grant(code), "an old refresh token was reused");
+            self.ledger.revoke_dependents(Dependency::Grant(code), "an old refresh token was reused");
         }
         Ok(())
     }
 
     pub async fn revoke(&mut self) -> Result<()> {
-        let Some(Grant { code, access, refresh, .. }) = self.grant().await? else { return Ok(()) };
+        let Some(Grant { code, access, refresh, .. }) = self.pick_grant().await? else { return Ok(()) };
         match refresh.last().filter(|_| self.once_in(2)) {
             Some((_, token)) => self.revoke_token(token, Dependency::Grant(code)).await,
             None => self.revoke_token(&access.1, Dependency::Credential(access.0)).await,
@@ -315,7 +316,7 @@ impl ScriptRunner {
             return self.send_revocation(&request, false).await.map(drop);
         }
         ensure!(self.send_revocation(&request, self.once_in(2)).await?, "a valid revocation request is rejected");
-        self.ledger.end(dependency, "it was revoked");
+        self.ledger.revoke_dependents(dependency, "it was revoked");
         Ok(())
     }
 }

@@ -24,8 +24,8 @@ impl Probe {
     /// Whether a logout request with this hint returns to the app without a confirmation page.
     fn accepts_hint(&self, app: App, id_token: &str, cookie: Option<Zeroizing<String>>) -> bool {
         let request = Request::default().with("id_token_hint", id_token);
-        let query = request.with("post_logout_redirect_uri", app.address("bye")).query();
-        matches!(self.ask(SignOut { query, cookie }), LogoutOutcome::AtOnce(_, Some(_)))
+        let query = request.with("post_logout_redirect_uri", app.url("bye")).query();
+        matches!(self.evaluate(SignOut { query, cookie }), LogoutOutcome::AtOnce(_, Some(_)))
     }
 }
 
@@ -33,13 +33,13 @@ impl ScriptRunner {
     /// Gets an ID token in a session that lasts for weeks, and then rotates the key that signed it.
     pub async fn rotate_key(&mut self) -> Result<()> {
         self.withdraw_retired_key().await?;
-        let Some(former) = self.browser().await? else { return Ok(()) };
-        let Some(browser) = self.sign_in_over(&former, true).await? else { return Ok(()) };
+        let Some(former) = self.signed_in_browser().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in_over_session(&former, true).await? else { return Ok(()) };
         self.redeem().await?;
         if let Some((app, id_token)) = self.ledger.id_tokens_of(&browser).pop() {
             self.track_hint(&browser, app, id_token)?;
         }
-        self.ask(RotateSigningKey).await?;
+        self.request(RotateSigningKey).await?;
         if let Some(node) = self.replica.http() {
             node.gateway.sleep(TAKEOVER_MS).await;
         }
@@ -49,7 +49,7 @@ impl ScriptRunner {
     fn track_hint(&mut self, browser: &BrowserSession, app: App, id_token: String) -> Result<()> {
         let (who, cookie) = (browser.who, browser.cookie.clone());
         let credential = Credential::new(format!("{who}'s ID token for {app}"), move |probe, ledger| {
-            let is_open = probe.ask(OpenSession { cookie: cookie.clone() }).is_ok();
+            let is_open = probe.evaluate(OpenSession { cookie: cookie.clone() }).is_ok();
             let is_due = is_open && ledger.secrets.contains_key(&app);
             ensure!(
                 !is_due || probe.accepts_hint(app, &id_token, Some(cookie.clone())),
@@ -58,7 +58,7 @@ impl ScriptRunner {
             Ok(is_open)
         });
         let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
-        self.track(credential.until(browser.expires_s())).map(drop)
+        self.track(credential.expires_at(browser.expires_s())).map(drop)
     }
 
     /// Withdraws a key that has left the JWK Set and still verifies a hint, if there is one. The ledger does not know
@@ -70,10 +70,10 @@ impl ScriptRunner {
             |kid: &str| published["keys"].as_array().into_iter().flatten().any(|key| key["kid"] == kid);
         let retired = self.ledger.sessions.iter().flat_map(|browser| &browser.id_tokens).find_map(|(app, token)| {
             let kid = kid_of(token).filter(|kid| !is_published(kid))?;
-            probe.later(MINUTE_S).accepts_hint(*app, token, None).then(|| (*app, token.clone(), kid))
+            probe.advanced_by(MINUTE_S).accepts_hint(*app, token, None).then(|| (*app, token.clone(), kid))
         });
         let Some((app, id_token, kid)) = retired else { return Ok(()) };
-        self.ask(WithdrawSigningKey { kid }).await?;
+        self.request(WithdrawSigningKey { kid }).await?;
         ensure!(!self.probe().accepts_hint(app, &id_token, None), "a withdrawn key still verifies a logout hint");
         self.end_everything().await?;
         self.replica.await_agreement().await;

@@ -35,15 +35,15 @@ impl Invitation {
     }
 
     fn is_open(&self, probe: &Probe) -> bool {
-        probe.ask(ReadInvitation { secret: self.secret.clone().into() }).is_ok()
+        probe.evaluate(ReadInvitation { secret: self.secret.clone().into() }).is_ok()
     }
 
-    fn revocation(&self) -> RevokeInvitation {
+    fn revoke_request(&self) -> RevokeInvitation {
         RevokeInvitation { id: self.id.clone() }
     }
 }
 
-fn creation(creator: &str, max_uses: u32, groups: &[&str]) -> CreateInvitation {
+fn create_request(creator: &str, max_uses: u32, groups: &[&str]) -> CreateInvitation {
     CreateInvitation {
         description: String::new(),
         lifetime: Duration::from_secs(DAY_S),
@@ -75,7 +75,7 @@ impl ScriptRunner {
         }
         let view = self.replica.view().context("the node is down")?;
         let uses = view.invitation_uses(id).len();
-        Ok((uses, view.get::<UserInvitation>(id).context("an invitation is not listed")?.excess(uses)))
+        Ok((uses, view.get::<UserInvitation>(id).context("an invitation is not listed")?.excess_uses(uses)))
     }
 
     /// The groups of a user, as administrators see them.
@@ -88,13 +88,15 @@ impl ScriptRunner {
 
     pub async fn use_invitation(&mut self) -> Result<()> {
         for group in [ADMINS, HELPERS] {
-            let answer = self.replica.request(creation(USER, 1, &[group])).await?;
+            let answer = self.replica.request(create_request(USER, 1, &[group])).await?;
             ensure!(answer.is_err(), "an invitation can grant the role of the group {group}");
         }
         let [group, first, second, third] =
             ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.script_count));
-        self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
-        let Some(invitation) = self.create_invitation(creation(USER, 2, &[&group])).await? else { return Ok(()) };
+        self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
+        let Some(invitation) = self.create_invitation(create_request(USER, 2, &[&group])).await? else {
+            return Ok(());
+        };
         let flawed = [
             ("the name of another user", invitation.join_as(&self.name().to_uppercase())),
             ("a short password", UseInvitation { password: "short".to_owned().into(), ..invitation.join_as(&first) }),
@@ -107,26 +109,26 @@ impl ScriptRunner {
             ensure!(!self.is_accepted(question).await?, "an invitation creates an account with {flaw}");
         }
         let email = format!("{first}@example.org");
-        self.ask(UseInvitation { email: email.clone(), ..invitation.join_as(&first) }).await?;
+        self.request(UseInvitation { email: email.clone(), ..invitation.join_as(&first) }).await?;
         ensure!(self.probe().log_in(&first, PASSWORD).is_some(), "an invited user cannot sign in");
         ensure!(self.probe().log_in(email, PASSWORD).is_none(), "the address of an invited user counts as verified");
         ensure!(self.listed_groups(&first).await? == json!([group]), "an invited user has the wrong groups");
 
-        self.ask(DeleteGroup { name: group.clone() }).await?;
-        self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
-        self.ask(invitation.join_as(&second)).await?;
+        self.request(DeleteGroup { name: group.clone() }).await?;
+        self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
+        self.request(invitation.join_as(&second)).await?;
         ensure!(self.listed_groups(&second).await? == json!([]), "an invitation grants a group that was deleted");
-        self.ask(DeleteGroup { name: group }).await?;
-        self.ask(DeleteUser { name: first }).await?;
+        self.request(DeleteGroup { name: group }).await?;
+        self.request(DeleteUser { name: first }).await?;
         ensure!(
             !self.is_accepted(invitation.join_as(&third)).await?,
             "an invitation with two uses is used three times"
         );
 
-        let by_operator = CreateInvitation { creator: Actor::Operator, ..creation(USER, 1, &[]) };
+        let by_operator = CreateInvitation { creator: Actor::Operator, ..create_request(USER, 1, &[]) };
         let Some(unused) = self.create_invitation(by_operator).await? else { return Ok(()) };
         let credential = Credential::new("an invitation link".into(), move |probe, _| Ok(unused.is_open(probe)));
-        self.track(credential.ends_with([Dependency::Everything]).until(self.now_s() + DAY_S)).map(drop)
+        self.track(credential.ends_with([Dependency::Everything]).expires_at(self.now_s() + DAY_S)).map(drop)
     }
 
     /// Ends an invitation in each way. Undoing the cause must not revive it.
@@ -137,29 +139,29 @@ impl ScriptRunner {
             user.groups.insert(ADMINS.into());
             user
         };
-        self.ask(administrator()).await?;
+        self.request(administrator()).await?;
         for cause in
             ["it was revoked", "its creator was demoted", "its creator was disabled", "its creator was deleted"]
         {
-            let Some(invitation) = self.create_invitation(creation(&name, 5, &[])).await? else { break };
+            let Some(invitation) = self.create_invitation(create_request(&name, 5, &[])).await? else { break };
             ensure!(invitation.is_open(&self.probe()), "a new invitation is rejected");
             for is_undone in [false, true] {
                 let (user, name) = (name.clone(), name.clone());
                 match (cause.rsplit(' ').next(), is_undone) {
-                    (Some("revoked"), _) => self.ask(invitation.revocation()).await?,
+                    (Some("revoked"), _) => self.request(invitation.revoke_request()).await?,
                     (Some("demoted"), belongs) => {
-                        self.ask(SetMembership { user, group: ADMINS.into(), belongs }).await?
+                        self.request(SetMembership { user, group: ADMINS.into(), belongs }).await?
                     }
-                    (Some("disabled"), _) => self.ask(SetDisabled { name, disabled: !is_undone }).await?,
-                    (_, false) => self.ask(DeleteUser { name }).await?,
-                    (_, true) => drop(self.ask(administrator()).await?),
+                    (Some("disabled"), _) => self.request(SetDisabled { name, disabled: !is_undone }).await?,
+                    (_, false) => self.request(DeleteUser { name }).await?,
+                    (_, true) => drop(self.request(administrator()).await?),
                 }
                 let is_accepted =
                     self.is_accepted(invitation.join_as(&format!("latecomer{}", self.ledger.script_count)));
                 ensure!(!is_accepted.await?, "an invitation is accepted, although {cause}");
             }
         }
-        self.ask(DeleteUser { name }).await
+        self.request(DeleteUser { name }).await
     }
 
     /// Each side of a partition may admit the uses that remained when the sides separated. After the merge, every use
@@ -169,21 +171,23 @@ impl ScriptRunner {
         if !self.replica.has_peer() {
             return Ok(());
         }
-        let Some(shared) = self.create_invitation(creation(USER, LIMIT as u32, &[])).await? else { return Ok(()) };
-        let Some(revoked) = self.create_invitation(creation(USER, 5, &[])).await? else { return Ok(()) };
+        let Some(shared) = self.create_invitation(create_request(USER, LIMIT as u32, &[])).await? else {
+            return Ok(());
+        };
+        let Some(revoked) = self.create_invitation(create_request(USER, 5, &[])).await? else { return Ok(()) };
         let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.script_count);
-        self.ask(shared.join_as(&name("early", 0))).await?;
+        self.request(shared.join_as(&name("early", 0))).await?;
         self.replica.await_agreement().await;
 
         self.replica.isolate();
         (0..LIMIT).for_each(|number| self.replica.spawn_at_peer(shared.join_as(&name("there", number))));
         self.replica.spawn_at_peer(revoked.join_as(&name("racer", 0)));
         for number in 0..LIMIT - 1 {
-            self.ask(shared.join_as(&name("here", number))).await?;
+            self.request(shared.join_as(&name("here", number))).await?;
         }
         let is_exceeded = self.is_accepted(shared.join_as(&name("here", LIMIT))).await?;
         ensure!(!is_exceeded, "an isolated node admits more users than an invitation had uses left");
-        self.ask(revoked.revocation()).await?;
+        self.request(revoked.revoke_request()).await?;
         self.replica.rejoin().await;
 
         let there =

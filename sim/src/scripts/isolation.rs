@@ -6,7 +6,7 @@ use symbolon_core::login::LogIn;
 use symbolon_core::oauth::Authorization;
 
 use super::accounts::new_user;
-use super::authorization::parameters;
+use super::authorization::authorization_params;
 use super::request::Request;
 use super::*;
 
@@ -32,8 +32,8 @@ impl ScriptRunner {
         let token = Request::default().with("grant_type", "client_credentials");
         let token = token.with("client_id", &name).with("client_secret", SECRET);
         let log_in = || LogIn { username: name.clone(), password: SECRET.to_owned().into() };
-        let visit = parameters(&name, &App::Wiki.address("back"), "openid").query();
-        let is_rejected = match self.below(3) {
+        let visit = authorization_params(&name, &App::Wiki.url("back"), "openid").query();
+        let is_rejected = match self.random_below(3) {
             0 => {
                 let is_refused = matches!(self.replica.request(log_in()).await, Ok(Err(_)));
                 ensure!(is_refused, "an isolated node does not refuse the sign-in of an unknown user");
@@ -44,7 +44,7 @@ impl ScriptRunner {
         };
         ensure!(!is_rejected, "an isolated node rejects {name}, which exists on a peer, instead of returning 503");
         self.replica.rejoin().await;
-        self.ask(log_in()).await?;
-        self.tokens(&token).await.map(drop)
+        self.request(log_in()).await?;
+        self.request_tokens(&token).await.map(drop)
     }
 }

@@ -11,7 +11,7 @@ use symbolon_core::testkit;
 
 use super::keys::HONEST_KEY;
 use super::mcp;
-use crate::client::browser::{last_segment, parameter};
+use crate::client::browser::{last_segment, query_param};
 use crate::environment::directory;
 
 /// The prefix of the foreign hashes that scripts import.
@@ -28,7 +28,7 @@ fn matches_salted_sha256(password: &str, hash: &str) -> bool {
 /// Runs a blocking job synchronously. Directory lookups go to the scripts' simulated directory.
 pub fn work(work: Work) -> WorkResult {
     match work {
-        Work::AskDirectory(query) => WorkResult::Attested(directory::directory(&query)),
+        Work::AskDirectory(query) => WorkResult::Attested(directory::directory_response(&query)),
         Work::Fetch { address, .. } => {
             WorkResult::Fetched { text: mcp::client_document(&address), address, is_fresh: true }
         }
@@ -39,7 +39,7 @@ pub fn work(work: Work) -> WorkResult {
         Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {
             WorkResult::Verified { matches: matches_salted_sha256(&password, &hash), hash }
         }
-        other => testkit::work(other),
+        other => testkit::perform_work(other),
     }
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn provider_response(call: &UpstreamRequest) -> Option<Arc<str>> {
     }
     let response = match call.address.strip_prefix(PROVIDER_URL)? {
         "/token" => {
-            json!({ "id_token": parameter(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
+            json!({ "id_token": query_param(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
         }
         "/jwks" => HONEST_KEY.jwks(),
         _ => json!({

@@ -4,7 +4,7 @@ use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::config::Upstream;
 use symbolon_core::oauth::Authorize;
 
-use super::authorization::{parameters, response_param};
+use super::authorization::{authorization_params, response_param};
 use super::request::Request;
 use super::*;
 use crate::environment::kerberos::USERS;
@@ -14,13 +14,15 @@ const HBAC_GROUP: &str = "hbac-users";
 const REDIRECT_URI: &str = "https://portal.example/back";
 
 pub(super) fn directory_settings() -> Upstream {
-    Upstream { kerberos_realm: REALM.into(), ..providers::settings(providers::DIRECTORY) }.with_hbac_group(HBAC_GROUP)
+    Upstream { kerberos_realm: REALM.into(), ..providers::upstream_settings(providers::DIRECTORY) }
+        .with_hbac_group(HBAC_GROUP)
 }
 
 impl Probe {
     /// Whether an authorization request from a browser with this session cookie results in a code.
-    pub(super) fn authorizes(&self, request: &Request, cookie: &str) -> bool {
-        response_param(&self.ask(Authorize::new(&request.query(), Some(cookie.to_owned().into()))), "code").is_some()
+    pub(super) fn issues_code_for_cookie(&self, request: &Request, cookie: &str) -> bool {
+        response_param(&self.evaluate(Authorize::new(&request.query(), Some(cookie.to_owned().into()))), "code")
+            .is_some()
     }
 }
 
@@ -31,8 +33,8 @@ impl ScriptRunner {
             json!({ "client_name": "Portal", "token_endpoint_auth_method": "none", "redirect_uris": [REDIRECT_URI] });
         let id = Some(format!("portal-{}", self.ledger.script_count));
         let given = ClientOptions { id, rule: json!({ "for": [HBAC_GROUP] }), ..ClientOptions::default() };
-        Ok(parameters(
-            self.ask(CreateClientWithOptions(new_client(&profile)?, given)).await?.id,
+        Ok(authorization_params(
+            self.request(CreateClientWithOptions(new_client(&profile)?, given)).await?.id,
             REDIRECT_URI,
             "openid",
         ))
@@ -49,7 +51,7 @@ impl ScriptRunner {
             self.recheck_with(state).await?;
             for cookie in &cookies {
                 ensure!(self.probe().accepts_cookie(cookie), "a change of the HBAC rules signed a user out");
-                match (self.probe().authorizes(&request, cookie), state) {
+                match (self.probe().issues_code_for_cookie(&request, cookie), state) {
                     (false, Normal) => bail!("a user has no access, although an HBAC rule allows it"),
                     (true, HbacRuleDisabled) => bail!("a user has access through a disabled HBAC rule"),
                     (true, HbacRulesHidden) => bail!("a user keeps access, although no HBAC rule is readable"),

@@ -9,7 +9,7 @@ use symbolon_core::crypto::{PublicPoint, Signature};
 use symbolon_core::oauth::ClientCertificate;
 
 use super::*;
-use crate::environment::crypto::{point, sign_as};
+use crate::environment::crypto::{fake_public_key, sign_as};
 
 /// An ES256 key in the fast, simulated cryptography of core mode.
 #[derive(Clone, Copy)]
@@ -28,16 +28,16 @@ pub(crate) struct Jwt {
 }
 
 impl Key {
-    pub fn point(self) -> PublicPoint {
-        point(&self.0.to_le_bytes())
+    pub fn public_point(self) -> PublicPoint {
+        fake_public_key(&self.0.to_le_bytes())
     }
 
     pub fn sign(self, message: &[u8]) -> Signature {
-        sign_as(&self.point(), message)
+        sign_as(&self.public_point(), message)
     }
 
     pub fn jwk(self) -> Value {
-        let point = self.point();
+        let point = self.public_point();
         json!({ "crv": "P-256", "kty": "EC", "x": base64url(&point[1..33]), "y": base64url(&point[33..]) })
     }
 
@@ -46,9 +46,9 @@ impl Key {
     }
 
     /// A DPoP proof (RFC 9449) for a POST to this path.
-    pub fn proof(self, probe: &Probe, path: &str) -> Jwt {
+    pub fn dpop_proof(self, probe: &Probe, path: &str) -> Jwt {
         let address = format!("{ISSUER}{path}");
-        let claims = json!({ "jti": probe.unique(), "htm": "POST", "htu": address, "iat": probe.now_s() });
+        let claims = json!({ "jti": probe.unique_string(), "htm": "POST", "htu": address, "iat": probe.now_s() });
         Jwt { header: json!({ "alg": "ES256", "typ": "dpop+jwt", "jwk": self.jwk() }), claims, key: self }
     }
 }
@@ -56,19 +56,19 @@ impl Key {
 impl Jwt {
     /// A JWT assertion from this issuer, with the server under test as its audience. It is valid for two minutes.
     pub fn new(probe: &Probe, issuer: &str, subject: &str) -> Jwt {
-        let (now_s, name) = (probe.now_s(), probe.unique());
+        let (now_s, name) = (probe.now_s(), probe.unique_string());
         let claims =
             json!({ "iss": issuer, "sub": subject, "aud": ISSUER, "iat": now_s, "exp": now_s + 120, "jti": name });
         Jwt { header: json!({ "alg": "ES256" }), claims, key: HONEST_KEY }
     }
 
-    pub fn with(&self, claim: &str, value: impl Into<Value>) -> Jwt {
+    pub fn with_claim(&self, claim: &str, value: impl Into<Value>) -> Jwt {
         let mut other = self.clone();
         other.claims[claim] = value.into();
         other
     }
 
-    pub fn signed(&self) -> String {
+    pub fn to_signed(&self) -> String {
         let text = format!("{}.{}", base64url(self.header.to_string()), base64url(self.claims.to_string()));
         format!("{text}.{}", base64url(self.key.sign(text.as_bytes())))
     }
@@ -79,11 +79,14 @@ impl Jwt {
         vec![
             ("signed by an attacker", Jwt { key: ATTACKER_KEY, ..self.clone() }),
             ("with alg=none", Jwt { header: json!({ "alg": "none" }), ..self.clone() }),
-            ("for another server", self.with("aud", format!("{ISSUER}.evil.example"))),
-            ("for a list of other servers", self.with("aud", json!(["https://evil.example"]))),
-            ("from another issuer", self.with("iss", "https://evil.example")),
-            ("that has expired", self.with("iat", past_s).with("exp", past_s + 1)),
-            ("from the future", self.with("iat", future_s).with("nbf", future_s).with("exp", future_s + 60)),
+            ("for another server", self.with_claim("aud", format!("{ISSUER}.evil.example"))),
+            ("for a list of other servers", self.with_claim("aud", json!(["https://evil.example"]))),
+            ("from another issuer", self.with_claim("iss", "https://evil.example")),
+            ("that has expired", self.with_claim("iat", past_s).with_claim("exp", past_s + 1)),
+            (
+                "from the future",
+                self.with_claim("iat", future_s).with_claim("nbf", future_s).with_claim("exp", future_s + 60),
+            ),
         ]
     }
 
@@ -94,18 +97,18 @@ impl Jwt {
         vec![
             ("signed by an attacker", Jwt { key: ATTACKER_KEY, ..self.clone() }),
             ("of another type", untyped),
-            ("for another method", self.with("htm", "PUT")),
-            ("for another endpoint", self.with("htu", format!("{ISSUER}/other"))),
-            ("for another server", self.with("htu", "https://evil.example/token")),
-            ("that is too old", self.with("iat", probe.now_s() - 6 * MINUTE_S)),
-            ("from the future", self.with("iat", probe.now_s() + 6 * MINUTE_S)),
-            ("with a forged nonce", self.with("nonce", "invented")),
+            ("for another method", self.with_claim("htm", "PUT")),
+            ("for another endpoint", self.with_claim("htu", format!("{ISSUER}/other"))),
+            ("for another server", self.with_claim("htu", "https://evil.example/token")),
+            ("that is too old", self.with_claim("iat", probe.now_s() - 6 * MINUTE_S)),
+            ("from the future", self.with_claim("iat", probe.now_s() + 6 * MINUTE_S)),
+            ("with a forged nonce", self.with_claim("nonce", "invented")),
         ]
     }
 }
 
 /// The unverified claims of a JWT, or null if it cannot be parsed.
-pub(crate) fn claims_of(token: &str) -> Value {
+pub(crate) fn unverified_claims(token: &str) -> Value {
     let bytes = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
     bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
@@ -128,7 +131,7 @@ pub(super) fn sha256(text: &str) -> String {
 pub(super) fn certificate(host: &str, year: i32, is_trusted: bool) -> Option<Arc<ClientCertificate>> {
     let mut params = rcgen::CertificateParams::new([host.to_owned()]).expect("the host is ASCII");
     params.not_after = rcgen::date_time_ymd(year, 1, 1);
-    let signed = params.self_signed(&CertificateKey(HONEST_KEY.point())).expect("the parameters are complete");
+    let signed = params.self_signed(&CertificateKey(HONEST_KEY.public_point())).expect("the parameters are complete");
     ClientCertificate::read(signed.der(), is_trusted).map(Arc::new)
 }
 

@@ -157,17 +157,17 @@ impl Credential {
         self
     }
 
-    pub fn needs(mut self, condition: Precondition) -> Self {
+    pub fn requires(mut self, condition: Precondition) -> Self {
         self.preconditions.push(condition);
         self
     }
 
-    pub fn until(self, expires_s: u64) -> Self {
+    pub fn expires_at(self, expires_s: u64) -> Self {
         Credential { expires_s: Some(expires_s), ..self }
     }
 
     /// Marks the credential as already revoked by this script.
-    pub fn ended(self, script: usize, why: &'static str) -> Self {
+    pub fn revoked_by(self, script: usize, why: &'static str) -> Self {
         Credential { ended: Some((script, why)), ..self }
     }
 
@@ -181,7 +181,7 @@ impl Credential {
     pub fn for_app(self, user: ScriptUser, app: App, factors: u8) -> Self {
         self.for_user(user)
             .ends_with([Dependency::App(app), Dependency::Access(user, app)])
-            .needs(Precondition::MayUse(user, app, factors))
+            .requires(Precondition::MayUse(user, app, factors))
     }
 }
 
@@ -189,10 +189,11 @@ impl Ledger {
     /// Records a new credential, and returns its number. Probes check the credential now, and with the clock set to
     /// just before and just after its expiry.
     pub(super) fn track(&mut self, probe: &Probe, credential: Credential) -> Result<usize> {
-        self.present(probe, &credential)?;
+        self.check_credential(probe, &credential)?;
         if let Some(left_s) = credential.expires_s.map(|expires_s| expires_s.saturating_sub(probe.now_s())) {
             for after_s in [left_s.saturating_sub(MARGIN_S), left_s + MARGIN_S] {
-                self.present(&probe.later(after_s), &credential).with_context(|| format!("{after_s} s later"))?;
+                self.check_credential(&probe.advanced_by(after_s), &credential)
+                    .with_context(|| format!("{after_s} s later"))?;
             }
         }
         let number = self.credentials.len();
@@ -200,14 +201,14 @@ impl Ledger {
         Ok(number)
     }
 
-    pub(super) fn end(&mut self, dependency: Dependency, why: &'static str) {
+    pub(super) fn revoke_dependents(&mut self, dependency: Dependency, why: &'static str) {
         self.end_only(dependency, why);
         if let Dependency::Sessions(user) = dependency {
             self.end_only(Dependency::CreatedLinks(user), why);
         }
     }
 
-    /// Like [`Ledger::end`], without the dependencies that normally end together with this one.
+    /// Like [`Ledger::revoke_dependents`], without the dependencies that normally end together with this one.
     pub(super) fn end_only(&mut self, dependency: Dependency, why: &'static str) {
         for credential in
             self.credentials.iter_mut().filter(|credential| credential.dependencies.contains(&dependency))
@@ -222,7 +223,7 @@ impl Ledger {
     }
 
     /// Lets a credential expire at this time at the latest.
-    pub(super) fn shorten(&mut self, number: usize, expires_s: u64) {
+    pub(super) fn cap_expiry(&mut self, number: usize, expires_s: u64) {
         let known = &mut self.credentials[number].expires_s;
         *known = Some(known.map_or(expires_s, |known| known.min(expires_s)));
     }
@@ -237,7 +238,7 @@ impl Ledger {
             let is_old = credential.ended.is_some_and(|(script, _)| script + 1 < self.script_count);
             !is_old || (number + self.script_count).is_multiple_of(RECHECK_INTERVAL)
         };
-        self.credentials.iter().enumerate().filter(is_due).try_for_each(|(_, one)| self.present(probe, one))
+        self.credentials.iter().enumerate().filter(is_due).try_for_each(|(_, one)| self.check_credential(probe, one))
     }
 
     /// Presents the sessions, codes and tokens, which are the credentials that a policy suspends.
@@ -245,16 +246,16 @@ impl Ledger {
         let is_affected =
             |condition: &Precondition| matches!(condition, Precondition::MayUse(..) | Precondition::MeetsPolicy(..));
         let affected = self.credentials.iter().filter(|credential| credential.preconditions.iter().any(is_affected));
-        affected.filter(|credential| credential.ended.is_none()).try_for_each(|one| self.present(probe, one))
+        affected.filter(|credential| credential.ended.is_none()).try_for_each(|one| self.check_credential(probe, one))
     }
 
     pub(super) fn present_just_ended(&self, probe: &Probe) -> Result<()> {
         let is_new =
             |credential: &&Credential| credential.ended.is_some_and(|(script, _)| script == self.script_count);
-        self.credentials.iter().filter(is_new).try_for_each(|credential| self.present(probe, credential))
+        self.credentials.iter().filter(is_new).try_for_each(|credential| self.check_credential(probe, credential))
     }
 
-    fn present(&self, probe: &Probe, credential: &Credential) -> Result<()> {
+    fn check_credential(&self, probe: &Probe, credential: &Credential) -> Result<()> {
         let Credential { label: what, present, expires_s, .. } = credential;
         if expires_s.is_some_and(|expires_s| expires_s.abs_diff(probe.now_s()) < MARGIN_S) {
             return Ok(());
@@ -286,7 +287,7 @@ impl Ledger {
                 "a policy requires two factors",
             ),
             Precondition::MayUse(user, app, factors) => (
-                enabled(user).is_some_and(|account| self.admits(account, app, factors)),
+                enabled(user).is_some_and(|account| self.has_app_access(account, app, factors)),
                 "the user does not have access to the app",
             ),
             Precondition::HelpedByOther(user) => {
@@ -298,7 +299,7 @@ impl Ledger {
         (!is_open).then_some(why)
     }
 
-    fn admits(&self, account: &Account, app: App, factors: u8) -> bool {
+    fn has_app_access(&self, account: &Account, app: App, factors: u8) -> bool {
         let admits = |rule: &ExpectedRule| {
             rule.groups.as_ref().is_none_or(|groups| groups.iter().any(|group| account.groups.contains(group)))
                 && (!rule.wants_second_factor || account.has_two_factors(factors))

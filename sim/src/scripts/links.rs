@@ -31,15 +31,15 @@ impl ScriptRunner {
     /// The operator or the other user creates a link, or the user requests one for a forgotten password.
     pub async fn make_link(&mut self) -> Result<()> {
         let (who, probe, account) = (self.who, self.probe(), self.account().clone());
-        let make = |purpose, maker| probe.ask(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
+        let make = |purpose, maker| probe.evaluate(MakeLink { user: who.to_string(), purpose, maker }).ok().flatten();
         ensure!(
             make(LinkPurpose::Invitation, Actor::Operator).is_none(),
             "an invitation link is created for {who}, who already has a password"
         );
-        let (link, condition, dependencies) = match self.below(4) {
+        let (link, condition, dependencies) = match self.random_below(4) {
             0 => (make(LinkPurpose::Reset, Actor::Operator), Precondition::Enabled(who), Vec::new()),
             1 => {
-                let mailed = probe.ask(ForgotPassword { typed: self.name() });
+                let mailed = probe.evaluate(ForgotPassword { typed: self.name() });
                 if !account.is_email_verified {
                     ensure!(mailed.is_none(), "a link is emailed to an unverified address");
                     return Ok(());
@@ -64,10 +64,11 @@ impl ScriptRunner {
         let link = link_secret(&link.context("no link was created")?);
         let tracked = link.clone();
         let credential = Credential::new(format!("{who}'s password link"), move |probe, _| {
-            Ok(probe.ask(ReadLink { link: tracked.clone().into(), session: None }).is_ok())
+            Ok(probe.evaluate(ReadLink { link: tracked.clone().into(), session: None }).is_ok())
         });
-        let number = self
-            .track(credential.for_user(who).ends_with(dependencies).needs(condition).until(probe.now_s() + DAY_S))?;
+        let number = self.track(
+            credential.for_user(who).ends_with(dependencies).requires(condition).expires_at(probe.now_s() + DAY_S),
+        )?;
         self.ledger.links.push((number, who, link));
         Ok(())
     }
@@ -77,29 +78,29 @@ impl ScriptRunner {
         let (who, probe) = (self.who, self.probe());
         let valid = self.ledger.links.iter().find(|(number, owner, _)| *owner == who && self.is_valid(*number));
         let Some((_, _, link)) = valid.cloned() else { return Ok(()) };
-        let password = probe.unique();
+        let password = probe.unique_string();
         ensure!(
-            probe.ask(use_link_request(&link, who.other(), None, &password)).is_err(),
+            probe.evaluate(use_link_request(&link, who.other(), None, &password)).is_err(),
             "a link was accepted for a different user"
         );
         let passkey = NewPasskeyByLink { link: link.clone().into(), user: self.name(), session: None };
-        ensure!(probe.ask(passkey).is_err(), "a password reset link can add a passkey");
+        ensure!(probe.evaluate(passkey).is_err(), "a password reset link can add a passkey");
         let mut session = None;
         if self.account().authenticator.is_some() {
             for shown in [None, self.open_session(who.other()).map(|browser| browser.session)] {
                 ensure!(
-                    probe.ask(use_link_request(&link, who, shown, &password)).is_err(),
+                    probe.evaluate(use_link_request(&link, who, shown, &password)).is_err(),
                     "a link bypasses the second factor"
                 );
             }
-            let read = self.ask(ReadLink { link: link.clone().into(), session: None }).await?;
+            let read = self.request(ReadLink { link: link.clone().into(), session: None }).await?;
             let ticket = read.ticket.context("a link does not require the second factor")?;
             let Some(logged_in) = self.submit_second_factor(ticket.0).await? else { return Ok(()) };
-            let opens = self.probe().ask(OpenSession { cookie: logged_in.cookie }).is_ok();
+            let opens = self.probe().evaluate(OpenSession { cookie: logged_in.cookie }).is_ok();
             ensure!(!opens, "a session was started with a link and a second factor, but the link was not consumed");
             session = Some(logged_in.session);
         }
-        self.ask(use_link_request(&link, who, session, &password)).await?;
+        self.request(use_link_request(&link, who, session, &password)).await?;
         self.track_password(password)
     }
 }

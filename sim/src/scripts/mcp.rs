@@ -6,8 +6,8 @@ use symbolon_core::admin::{
 use symbolon_core::oauth::{Authorization, GrantConsent, Introspect, RevokeConsent};
 use symbolon_core::state::Capability;
 
-use super::authorization::{parameters, response_param};
-use super::keys::claims_of;
+use super::authorization::{authorization_params, response_param};
+use super::keys::unverified_claims;
 use super::request::Request;
 use super::sessions::BrowserSession;
 use super::*;
@@ -49,7 +49,7 @@ impl ScriptRunner {
         if !view.supports(Capability::MCP) || !view.members_without(Capability::MCP).is_empty() {
             return Ok(());
         }
-        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         if self.ledger.unmet_reason(Precondition::MeetsPolicy(self.who, browser.factors)).is_some() {
             return Ok(());
         }
@@ -71,9 +71,11 @@ impl ScriptRunner {
                 }
                 _ => DOCUMENT.to_owned(),
             };
-            let held = self.connect_mcp(&browser, &server, &client).await?;
+            let tracked = self.connect_mcp(&browser, &server, &client).await?;
             if let Some(why) = self.end_mcp(ending, &server, &client).await? {
-                held.into_iter().for_each(|number| self.ledger.end(Dependency::Credential(number), why));
+                tracked
+                    .into_iter()
+                    .for_each(|number| self.ledger.revoke_dependents(Dependency::Credential(number), why));
                 self.ledger.present_just_ended(&self.probe())?;
             }
         }
@@ -85,7 +87,10 @@ impl ScriptRunner {
         let url = format!("https://{id}.example/mcp");
         let client = new_client(&json!({ "client_name": id, "mcp_resource": url, "scope": "ask act" }))?;
         let created = self
-            .ask(CreateClientWithOptions(client, ClientOptions { id: Some(id.clone()), ..ClientOptions::default() }))
+            .request(CreateClientWithOptions(
+                client,
+                ClientOptions { id: Some(id.clone()), ..ClientOptions::default() },
+            ))
             .await?;
         Ok(Server { id, url, secret: created.secret.context("an MCP server has no secret")?.to_string() })
     }
@@ -95,11 +100,11 @@ impl ScriptRunner {
             json!({ "client_name": name, "redirect_uris": [REDIRECT_URI], "grant_types": ["client_credentials"] });
         let answer = match self.replica.http() {
             Some(node) => node.register_without_token(&metadata).await?,
-            None => self.ask(Register::new(metadata, None)).await?,
+            None => self.request(Register::new(metadata, None)).await?,
         };
         let id = answer["client_id"].as_str().context("the registration has no client ID")?;
         let own = Request::default().with("client_id", id).with("grant_type", "client_credentials");
-        ensure!(!self.probe().grants(&own), "an MCP client received service tokens");
+        ensure!(!self.probe().issues_tokens(&own), "an MCP client received service tokens");
         Ok(id.to_owned())
     }
 
@@ -107,15 +112,15 @@ impl ScriptRunner {
     async fn connect_mcp(&mut self, browser: &BrowserSession, server: &Server, client: &str) -> Result<[usize; 2]> {
         let is_offline = self.once_in(2);
         let scope = if is_offline { "ask offline_access" } else { "ask" };
-        let request =
-            parameters(client, REDIRECT_URI, &format!("openid {scope}")).with("resource", format!("{}/", server.url));
+        let request = authorization_params(client, REDIRECT_URI, &format!("openid {scope}"))
+            .with("resource", format!("{}/", server.url));
         for (flaw, request) in [
             ("for an unregistered resource", request.with("resource", ISSUER)),
             ("without PKCE", request.without("code_challenge").without("code_challenge_method")),
             ("with an unlisted redirect URI", request.with("redirect_uri", "https://evil.example/back")),
             ("with another client's document", request.with("client_id", COPY)),
         ] {
-            let answer = self.probe().visit(&request.query(), browser);
+            let answer = self.probe().visit_authorize(&request.query(), browser);
             ensure!(matches!(answer, Authorization::Broken { .. }), "an MCP request {flaw} is accepted");
         }
         let Authorization::Consent(page) = self.open_authorization(&request.query(), Some(browser)).await? else {
@@ -129,13 +134,13 @@ impl ScriptRunner {
         let by_client = Request::default().with("client_id", client).with("resource", &server.url);
         let redemption =
             by_client.with("grant_type", "authorization_code").with("code", code).with("redirect_uri", REDIRECT_URI);
-        let first = self.tokens(&redemption.with("code_verifier", codes::VERIFIER)).await?.refresh_token;
+        let first = self.request_tokens(&redemption.with("code_verifier", codes::VERIFIER)).await?.refresh_token;
         let refreshing = by_client.with("grant_type", "refresh_token");
         let first = first.context("an MCP client did not receive a refresh token")?;
-        let reply = self.tokens(&refreshing.with("refresh_token", &first)).await?;
+        let reply = self.request_tokens(&refreshing.with("refresh_token", &first)).await?;
         let second = reply.refresh_token.filter(|second| *second != first);
         let refreshing = refreshing.with("refresh_token", second.context("an MCP refresh token was not rotated")?);
-        let claims = claims_of(&reply.access_token);
+        let claims = unverified_claims(&reply.access_token);
         let is_exact = claims["aud"] == server.url && claims["scope"] == scope && reply.id_token.is_none();
         ensure!(is_exact, "an MCP client received more than its server's audience and scopes");
         self.probe()
@@ -146,23 +151,25 @@ impl ScriptRunner {
         let introspection = introspection.with("token", reply.access_token);
         let access = Credential::new(format!("{who}'s access token for {}", server.id), move |probe, _| {
             Ok(probe
-                .ask(Introspect::new(introspection.to_core(probe)))
+                .evaluate(Introspect::new(introspection.to_core(probe)))
                 .is_ok_and(|found| json!(found)["active"] == true))
         });
         let refresh = Credential::new(format!("{who}'s refresh token for {}", server.id), move |probe, _| {
-            Ok(probe.grants(&refreshing))
+            Ok(probe.issues_tokens(&refreshing))
         });
         let refresh = match is_offline {
-            true => refresh.until(self.now_s() + IDLE_S),
+            true => refresh.expires_at(self.now_s() + IDLE_S),
             false => {
                 let expires_s = browser.expires_s().min(self.now_s() + IDLE_S);
-                refresh.ends_with([Dependency::Credential(browser.number)]).until(expires_s)
+                refresh.ends_with([Dependency::Credential(browser.number)]).expires_at(expires_s)
             }
         };
         let bind = |one: Credential| {
-            one.for_user(who).needs(Precondition::Enabled(who)).needs(Precondition::MeetsPolicy(who, browser.factors))
+            one.for_user(who)
+                .requires(Precondition::Enabled(who))
+                .requires(Precondition::MeetsPolicy(who, browser.factors))
         };
-        let access = bind(access.until(self.now_s() + reply.expires_in));
+        let access = bind(access.expires_at(self.now_s() + reply.expires_in));
         Ok([self.track(access)?, self.track(bind(refresh))?])
     }
 
@@ -173,16 +180,16 @@ impl ScriptRunner {
             RevocationCause::Denial => {
                 for denied in [true, false] {
                     let (user, client) = (self.name(), server.id.clone());
-                    self.ask(SetDenial { user, client, denied, by: "operator".into() }).await?;
+                    self.request(SetDenial { user, client, denied, by: "operator".into() }).await?;
                 }
                 "the user has since been denied access to the MCP server"
             }
             RevocationCause::Rule => {
-                self.ask(edit(json!({ "for": [] }))).await?;
+                self.request(edit(json!({ "for": [] }))).await?;
                 "the MCP server's access rule admits no user"
             }
             RevocationCause::Block => {
-                self.ask(edit(json!({ "mcp_blocked_clients": ["agent.example"] }))).await?;
+                self.request(edit(json!({ "mcp_blocked_clients": ["agent.example"] }))).await?;
                 "the MCP client is blocked"
             }
             RevocationCause::Consent => {
@@ -195,7 +202,7 @@ impl ScriptRunner {
                 "the user's consent for the MCP client was revoked"
             }
             RevocationCause::Deletion => {
-                self.ask(DeleteClient { id: server.id.clone() }).await?;
+                self.request(DeleteClient { id: server.id.clone() }).await?;
                 "the MCP server was deleted"
             }
             RevocationCause::Later => return Ok(None),

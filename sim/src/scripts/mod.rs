@@ -62,7 +62,7 @@ pub use transport::Transport;
 use self::caller::{Probe, ScriptRunner};
 use self::ledger::{Credential, Dependency, Precondition};
 use crate::client::CallResult;
-pub use crate::environment::directory::{DirectoryState, directory};
+pub use crate::environment::directory::{DirectoryState, directory_response};
 pub use crate::environment::kerberos::ticket_owner;
 use crate::plan::action::Errand;
 pub use crate::plan::action::{App, ScriptUser, Task};
@@ -103,7 +103,7 @@ methods! {
     ChangeOwnEmail change_own_email,
     Rename rename,
     RenameConflict rename_conflict,
-    Disable disable,
+    Disable disable_user,
     DeletePerson delete_user,
     AddAuthenticator add_authenticator,
     RenewRecoveryCodes renew_recovery_codes,
@@ -119,18 +119,18 @@ methods! {
     EndInvitation end_invitation,
     SplitInvitation split_invitation,
     AccountConflict account_conflict,
-    Membership membership,
+    Membership toggle_membership,
     DeleteGroup delete_group,
-    Restrict restrict,
-    Deny deny,
+    Restrict restrict_app,
+    Deny toggle_denial,
     TakeBack revoke_consent,
     Authorize authorize,
     SignRequest sign_request,
     Redeem redeem,
     RedeemAgain redeem_again,
-    Refresh refresh,
+    Refresh refresh_grant,
     Revoke revoke,
-    Device device,
+    Device run_device_flow,
     PasswordLogin password_login,
     Exchange exchange,
     ServiceToken service_token,
@@ -179,7 +179,7 @@ pub fn configure(config: &mut Config) {
     config.certificates_at = Some("https://certificates.issuer.example".into());
     config.registration = Registration::Token;
     config.tokens.password_login = App::Wiki.to_string();
-    config.upstreams = vec![providers::settings(providers::PROVIDER)];
+    config.upstreams = vec![providers::upstream_settings(providers::PROVIDER)];
     config.directory = Some(kerberos::directory_settings());
 }
 
@@ -187,13 +187,13 @@ pub fn configure(config: &mut Config) {
 pub async fn run(transport: Transport, script: Errand, shared: Arc<Mutex<Ledger>>) -> Result<CallResult> {
     let mut ledger = shared.try_lock().context("another model-checked operation is in progress")?;
     transport.await_agreement().await;
-    let outcome = perform(transport.clone(), script, std::mem::take(&mut ledger)).await;
-    let outcome = transport.http().map_or(Ok(()), http::HttpNode::verdict).and(outcome);
+    let outcome = run_script(transport.clone(), script, std::mem::take(&mut ledger)).await;
+    let outcome = transport.http().map_or(Ok(()), http::HttpNode::check_violations).and(outcome);
     Ok(CallResult::Errand(outcome.map(|next| *ledger = next).map_err(|violation| format!("{violation:#}"))))
 }
 
 /// Runs a script and returns the updated ledger. An error describes a violated guarantee.
-async fn perform(transport: Transport, script: Errand, ledger: Ledger) -> Result<Ledger> {
+async fn run_script(transport: Transport, script: Errand, ledger: Ledger) -> Result<Ledger> {
     let mut caller = ScriptRunner::new(transport, &script, ledger);
     caller.verify_ledger().await?;
     caller.prepare_apps().await?;
@@ -214,3 +214,7 @@ async fn perform(transport: Transport, script: Errand, ledger: Ledger) -> Result
 // Released names.
 #[doc(hidden)]
 pub use crate::plan::action::ScriptUser as Who;
+
+// Released names.
+#[doc(hidden)]
+pub use self::directory_response as directory;

@@ -7,26 +7,26 @@ use symbolon_core::request::Refusal;
 
 use super::accounts::{new_password, new_user};
 use super::apps::GROUPS;
-use super::authorization::{parameters, response_param};
+use super::authorization::{authorization_params, response_param};
 use super::codes::VERIFIER;
-use super::keys::claims_of;
+use super::keys::unverified_claims;
 use super::request::Request;
 use super::sessions::BrowserSession;
 use super::*;
 use crate::client::ADMINS;
 
-fn rename(user: &str, name: &str) -> RenameUser {
+fn rename_request(user: &str, name: &str) -> RenameUser {
     RenameUser { user: user.to_owned(), name: name.to_owned() }
 }
 
 impl ScriptRunner {
     fn fresh_name(&self) -> String {
-        format!("id-{}", self.probe().unique())
+        format!("id-{}", self.probe().unique_string())
     }
 
     /// False while a member runs an older version.
     fn can_rename(&self) -> bool {
-        let answer = self.probe().ask(rename(&self.name(), &self.fresh_name()));
+        let answer = self.probe().evaluate(rename_request(&self.name(), &self.fresh_name()));
         !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
     }
 
@@ -37,26 +37,26 @@ impl ScriptRunner {
         self.select_app(App::Wiki).await?;
         let (who, name, group) = (self.who, self.fresh_name(), self.fresh_name());
         self.account().groups.insert(GROUPS[0]);
-        self.ask(SetMembership { user: self.name(), group: GROUPS[0].into(), belongs: true }).await?;
+        self.request(SetMembership { user: self.name(), group: GROUPS[0].into(), belongs: true }).await?;
         let browser = self.sign_in().await?;
-        self.ask(rename(&self.name(), &name)).await?;
-        self.ask(RenameGroup { group: GROUPS[0].into(), name: group.clone() }).await?;
+        self.request(rename_request(&self.name(), &name)).await?;
+        self.request(RenameGroup { group: GROUPS[0].into(), name: group.clone() }).await?;
         self.track_alias(name.clone())?;
 
         let probe = self.probe();
-        ensure!(probe.ask(new_user(&name, "", json!({}))).is_err(), "a new user can take {who}'s new name");
+        ensure!(probe.evaluate(new_user(&name, "", json!({}))).is_err(), "a new user can take {who}'s new name");
         let namesake = EditGroup { name: group.clone(), fields: json!({}) };
-        ensure!(probe.ask(namesake).is_err(), "a new group can take the new name of another group");
+        ensure!(probe.evaluate(namesake).is_err(), "a new group can take the new name of another group");
         let usurper = RenameGroup { group: GROUPS[0].into(), name: ADMINS.into() };
-        ensure!(probe.ask(usurper).is_err(), "a group can take the name of the administrators' group");
+        ensure!(probe.evaluate(usurper).is_err(), "a group can take the name of the administrators' group");
 
         let Some(browser) = browser.filter(|browser| self.may_use(App::Wiki, browser.factors)) else { return Ok(()) };
         self.expect_names(&browser, &self.name(), GROUPS[0]).context("an app that was not switched")?;
         let switch =
             |is_on: bool| EditClient { id: App::Wiki.to_string(), profile: json!({ "current_names": is_on }) };
-        self.ask(switch(true)).await?;
+        self.request(switch(true)).await?;
         self.expect_names(&browser, &name, &group).context("an app that was switched to current names")?;
-        self.ask(switch(false)).await.map(drop)
+        self.request(switch(false)).await.map(drop)
     }
 
     /// Records a new name in the ledger. It signs the user in until they are deleted.
@@ -65,17 +65,18 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s new name"), move |probe, ledger| {
             Ok(ledger.users.get(&who).is_some_and(|account| probe.log_in(&name, &account.password).is_some()))
         });
-        self.track(credential.ends_with([Dependency::Account(who)]).needs(Precondition::Enabled(who))).map(drop)
+        self.track(credential.ends_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
     }
 
     /// Checks the names that [`App::Wiki`] would receive for this session.
     fn expect_names(&self, browser: &BrowserSession, user: &str, group: &str) -> Result<()> {
-        let (probe, back) = (self.probe(), App::Wiki.address("back"));
-        let answer = probe.visit(&parameters(App::Wiki, &back, "openid profile groups").query(), browser);
+        let (probe, back) = (self.probe(), App::Wiki.url("back"));
+        let answer =
+            probe.visit_authorize(&authorization_params(App::Wiki, &back, "openid profile groups").query(), browser);
         let code = response_param(&answer, "code").context("a renamed user's session gets no code")?;
-        let request = Request::grant(&probe, &self.ledger, App::Wiki, "authorization_code");
+        let request = Request::for_grant(&probe, &self.ledger, App::Wiki, "authorization_code");
         let request = request.with("code", code).with("code_verifier", VERIFIER).with("redirect_uri", back);
-        let claims = claims_of(&probe.ask(IssueToken(request.to_core(&probe)))?.sign().access_token);
+        let claims = unverified_claims(&probe.evaluate(IssueToken(request.to_core(&probe)))?.sign().access_token);
         let (received, due) = (json!([claims["preferred_username"], claims["groups"]]), json!([user, [group]]));
         ensure!(received == due, "it received the names {received}, expected {due}");
         Ok(())
@@ -89,35 +90,35 @@ impl ScriptRunner {
         let [first, second, contested, key, inherited] = std::array::from_fn(|_| self.fresh_name());
         // Each user's password is their original name.
         for user in [&first, &second] {
-            self.ask(new_user(user, user, json!({}))).await?;
+            self.request(new_user(user, user, json!({}))).await?;
         }
         let signs_in = |name: &str, user: &str| self.probe().log_in(name, user).is_some();
 
         self.rename_at_peer(&first, &contested).await;
-        self.ask(rename(&second, &contested)).await?;
+        self.request(rename_request(&second, &contested)).await?;
         self.replica.await_agreement().await;
         let is_found = signs_in(&contested, &first) || signs_in(&contested, &second);
         ensure!(!is_found, "a name that two users got concurrently signs one of them in");
-        self.ask(rename(&first, &first)).await?;
+        self.request(rename_request(&first, &first)).await?;
         ensure!(signs_in(&contested, &second), "a contested name finds no one after its other owner released it");
 
         self.rename_at_peer(&first, &key).await;
         self.replica.isolate();
-        self.ask(AddUser { password: None, ..new_user(&key, "", json!({})) }).await?;
+        self.request(AddUser { password: None, ..new_user(&key, "", json!({})) }).await?;
         self.replica.rejoin().await;
-        self.ask(new_password(key.clone(), &key)).await?;
+        self.request(new_password(key.clone(), &key)).await?;
         let is_distinct = signs_in(&key, &key) && !signs_in(&key, &first) && signs_in(&first, &first);
         ensure!(is_distinct, "a new name beats another user's original name");
 
         self.rename_at_peer(&second, &inherited).await;
-        self.ask(DeleteUser { name: second.clone() }).await?;
+        self.request(DeleteUser { name: second.clone() }).await?;
         self.replica.await_agreement().await;
-        self.ask(new_user(&second, &second, json!({}))).await?;
+        self.request(new_user(&second, &second, json!({}))).await?;
         let is_inherited = signs_in(&inherited, &second) || signs_in(&contested, &second);
         ensure!(!is_inherited, "a user inherited the new name of a deleted user");
 
         for name in [first, second, key] {
-            self.ask(DeleteUser { name }).await?;
+            self.request(DeleteUser { name }).await?;
         }
         Ok(())
     }
@@ -125,6 +126,6 @@ impl ScriptRunner {
     /// Renames a user on another node, concurrently with the next request to this one.
     async fn rename_at_peer(&self, user: &str, name: &str) {
         self.replica.await_agreement().await;
-        self.replica.spawn_at_peer(rename(user, name));
+        self.replica.spawn_at_peer(rename_request(user, name));
     }
 }

@@ -19,16 +19,21 @@ impl ScriptRunner {
     pub async fn change_own_email(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let replaced = self.request_address(&browser).await?;
-        self.ledger.end(Dependency::Credential(replaced.number), "the user has since requested another address");
+        self.ledger.revoke_dependents(
+            Dependency::Credential(replaced.number),
+            "the user has since requested another address",
+        );
         let cancelled = self.request_address(&browser).await?;
         self.ledger.present_just_ended(&self.probe())?;
-        self.ask(CancelEmailChange { session: browser.session.clone() }).await?;
-        self.ledger.end(Dependency::Credential(cancelled.number), "the user has since canceled the request");
+        self.request(CancelEmailChange { session: browser.session.clone() }).await?;
+        self.ledger
+            .revoke_dependents(Dependency::Credential(cancelled.number), "the user has since canceled the request");
         self.ledger.present_just_ended(&self.probe())?;
 
         let PendingAddress { link, address, .. } = self.request_address(&browser).await?;
-        self.ask(ConfirmEmailChange { link: link.into(), user: self.name() }).await?;
-        self.ledger.end(Dependency::Address(self.who), "the user has since confirmed a new email address");
+        self.request(ConfirmEmailChange { link: link.into(), user: self.name() }).await?;
+        self.ledger
+            .revoke_dependents(Dependency::Address(self.who), "the user has since confirmed a new email address");
         (self.account().email, self.account().is_email_verified) = (address, true);
         self.track_address()?;
         self.ledger.present_just_ended(&self.probe())?;
@@ -38,19 +43,19 @@ impl ScriptRunner {
     }
 
     async fn request_address(&mut self, browser: &BrowserSession) -> Result<PendingAddress> {
-        let (who, address) = (self.who, format!("{}@example.org", self.probe().unique()));
+        let (who, address) = (self.who, format!("{}@example.org", self.probe().unique_string()));
         let request = || RequestEmailChange { session: browser.session.clone(), address: address.clone() };
-        let late = self.probe().later(6 * MINUTE_S);
-        ensure!(late.ask(request()).is_err(), "an email change is still allowed six minutes after sign-in");
-        let link = link_secret(&self.ask(request()).await?.link);
+        let late = self.probe().advanced_by(6 * MINUTE_S);
+        ensure!(late.evaluate(request()).is_err(), "an email change is still allowed six minutes after sign-in");
+        let link = link_secret(&self.request(request()).await?.link);
         let password = self.account().password.clone();
         ensure!(self.probe().log_in(&address, &password).is_none(), "{who} can sign in with a pending email address");
-        let held = link.clone();
+        let tracked = link.clone();
         let credential = Credential::new(format!("{who}'s email confirmation link"), move |probe, _| {
-            Ok(probe.ask(ConfirmEmailChange { link: held.clone().into(), user: who.to_string() }).is_ok())
+            Ok(probe.evaluate(ConfirmEmailChange { link: tracked.clone().into(), user: who.to_string() }).is_ok())
         });
-        let number =
-            self.track(credential.for_user(who).ends_with([Dependency::Address(who)]).until(self.now_s() + DAY_S))?;
+        let number = self
+            .track(credential.for_user(who).ends_with([Dependency::Address(who)]).expires_at(self.now_s() + DAY_S))?;
         Ok(PendingAddress { number, link, address })
     }
 }

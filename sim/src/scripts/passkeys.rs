@@ -31,12 +31,12 @@ pub(crate) struct Ceremony {
 impl Ceremony {
     /// Begins a sign-in in the browser with this cookie.
     fn begin(probe: &Probe, key: Key, browser: &str) -> Result<Ceremony> {
-        Ok(Ceremony::new(key, &probe.ask(BeginPasskeyLogin { browser: browser.to_owned().into() })?, browser))
+        Ok(Ceremony::new(key, &probe.evaluate(BeginPasskeyLogin { browser: browser.to_owned().into() })?, browser))
     }
 
     pub fn new(key: Key, options: &Value, browser: &str) -> Ceremony {
         Ceremony {
-            credential: key.point().to_vec(),
+            credential: key.public_point().to_vec(),
             key,
             challenge: options["challenge"].clone(),
             kind: "webauthn.get",
@@ -47,11 +47,11 @@ impl Ceremony {
         }
     }
 
-    pub fn registration(self) -> Ceremony {
+    pub fn for_registration(self) -> Ceremony {
         Ceremony { kind: "webauthn.create", flags: self.flags | ATTESTED_DATA, ..self }
     }
 
-    pub fn answer(&self) -> PublicKeyCredential {
+    pub fn response(&self) -> PublicKeyCredential {
         let client = json!({ "type": self.kind, "challenge": self.challenge, "origin": self.origin }).to_string();
         let data = [&Sha256::digest(self.rp_id)[..], &[self.flags], &[0; 4]].concat();
         let signature = self.key.sign(&[&data[..], &Sha256::digest(&client)].concat());
@@ -68,21 +68,21 @@ impl Ceremony {
 
     /// The attestation object of the format `none` in CBOR, with the public key as COSE writes it.
     fn attestation(&self, head: &[u8]) -> Vec<u8> {
-        let key = self.key.cose();
+        let key = self.key.to_cose();
         // The 17 zero bytes are the 16-byte AAGUID and the high byte of the credential ID's length.
         let data = [head, &[0; 17], &[self.credential.len() as u8], &self.credential, &key].concat();
         [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat()
     }
 
-    pub fn log_in(&self) -> LogInWithPasskey {
-        LogInWithPasskey { browser: self.browser.clone().into(), answer: self.answer() }
+    pub fn login_request(&self) -> LogInWithPasskey {
+        LogInWithPasskey { browser: self.browser.clone().into(), answer: self.response() }
     }
 }
 
 impl Key {
     /// The public key, as a COSE key.
-    pub fn cose(self) -> Vec<u8> {
-        let point = self.point();
+    pub fn to_cose(self) -> Vec<u8> {
+        let point = self.public_point();
         [b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20", &point[1..33], b"\x22\x58\x20", &point[33..]].concat()
     }
 }
@@ -90,9 +90,9 @@ impl Key {
 impl Probe {
     /// Completes a sign-in with a security key that returns this user handle, and does not verify its user.
     pub fn touch_security_key(&self, key: Key, handle: &[u8], ticket: &str) -> Result<Option<IssuedSession>> {
-        let mut question = Ceremony { flags: USER_PRESENT, ..Ceremony::begin(self, key, ticket)? }.log_in();
+        let mut question = Ceremony { flags: USER_PRESENT, ..Ceremony::begin(self, key, ticket)? }.login_request();
         question.answer.response.user_handle = handle.to_vec();
-        Ok(self.ask(question).ok())
+        Ok(self.evaluate(question).ok())
     }
 }
 
@@ -110,38 +110,44 @@ impl ScriptRunner {
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
         let (who, key) = (self.who, Key(self.ledger.script_count));
         let challenge =
-            self.ask(BeginPasskeyRegistration { session: browser.session.clone() }).await?["challenge"].take();
+            self.request(BeginPasskeyRegistration { session: browser.session.clone() }).await?["challenge"].take();
         let begun = Ceremony::begin(&self.probe(), key, "own")?;
-        let registration = Ceremony { challenge, ..begun }.registration();
+        let registration = Ceremony { challenge, ..begun }.for_registration();
         let add = |registration: &Ceremony| AddPasskey {
             session: browser.session.clone(),
             name: String::new(),
-            answer: registration.answer(),
+            answer: registration.response(),
         };
         if let Some(others) = self.ledger.users.get(&who.other()).and_then(|other| other.passkey) {
-            let taken = Ceremony { credential: others.point().to_vec(), ..registration.clone() };
-            ensure!(self.probe().ask(add(&taken)).is_err(), "{who} can register the ID of another user's passkey");
+            let taken = Ceremony { credential: others.public_point().to_vec(), ..registration.clone() };
+            ensure!(
+                self.probe().evaluate(add(&taken)).is_err(),
+                "{who} can register the ID of another user's passkey"
+            );
         }
-        let later = self.probe().later(4 * MINUTE_S);
-        if let Ok(options) = later.ask(BeginPasskeyRegistration { session: browser.session.clone() }) {
+        let later = self.probe().advanced_by(4 * MINUTE_S);
+        if let Ok(options) = later.evaluate(BeginPasskeyRegistration { session: browser.session.clone() }) {
             // This challenge is still valid when the sign-in is too old.
             let late = Ceremony { challenge: options["challenge"].clone(), ..registration.clone() };
             ensure!(
-                later.later(2 * MINUTE_S).ask(add(&late)).is_err(),
+                later.advanced_by(2 * MINUTE_S).evaluate(add(&late)).is_err(),
                 "a passkey can be added six minutes after sign-in"
             );
         }
         // A new passkey ends nothing, so the ledger expects all sessions and tokens to stay valid.
-        self.ask(add(&registration)).await?;
-        ensure!(self.probe().ask(add(&registration)).is_err(), "the same passkey registration is accepted twice");
+        self.request(add(&registration)).await?;
+        ensure!(
+            self.probe().evaluate(add(&registration)).is_err(),
+            "the same passkey registration is accepted twice"
+        );
         self.account().passkey = Some(key);
         let credential = Credential::new(format!("{who}'s passkey"), move |probe, _| {
-            Ok(probe.ask(Ceremony::begin(probe, key, "own")?.log_in()).is_ok())
+            Ok(probe.evaluate(Ceremony::begin(probe, key, "own")?.login_request()).is_ok())
         });
         self.track(
             credential
                 .ends_with([Dependency::Passkey(who), Dependency::Account(who)])
-                .needs(Precondition::Enabled(who)),
+                .requires(Precondition::Enabled(who)),
         )
         .map(drop)
     }
@@ -159,25 +165,28 @@ impl ScriptRunner {
             ("without user presence", Ceremony { flags: USER_VERIFIED, ..valid.clone() }),
             ("in another browser", Ceremony { browser: "other".into(), ..valid.clone() }),
         ];
-        if let Some(ticket) = probe.ticket(&self.ledger, who.other()) {
+        if let Some(ticket) = probe.second_factor_ticket(&self.ledger, who.other()) {
             invalid.push(("after another user's password", Ceremony::begin(&probe, key, &ticket)?));
         }
         for (defect, ceremony) in invalid {
-            ensure!(probe.ask(ceremony.log_in()).is_err(), "a passkey assertion is accepted {defect}");
+            ensure!(probe.evaluate(ceremony.login_request()).is_err(), "a passkey assertion is accepted {defect}");
         }
-        let log_in = valid.log_in();
+        let log_in = valid.login_request();
         let credential = Credential::new(format!("{who}'s passkey assertion"), move |probe, _| {
-            Ok(probe.ask(valid.log_in()).is_ok())
+            Ok(probe.evaluate(valid.login_request()).is_ok())
         });
-        let number = self.track(credential.until(probe.now_s() + 5 * MINUTE_S))?;
-        let logged_in = self.ask(log_in).await?;
-        self.ledger.end(Dependency::Credential(number), "it was already used");
+        let number = self.track(credential.expires_at(probe.now_s() + 5 * MINUTE_S))?;
+        let logged_in = self.request(log_in).await?;
+        self.ledger.revoke_dependents(Dependency::Credential(number), "it was already used");
         let session = self.track_session(logged_in, 2, self.now_s())?.session;
         if self.once_in(3) {
-            self.change_account(|| RemovePasskey { session: session.clone(), credential: key.point().to_vec() })
-                .await?;
+            self.change_account(|| RemovePasskey {
+                session: session.clone(),
+                credential: key.public_point().to_vec(),
+            })
+            .await?;
             self.account().passkey = None;
-            self.ledger.end(Dependency::Passkey(who), "it was removed");
+            self.ledger.revoke_dependents(Dependency::Passkey(who), "it was removed");
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ const GRACE_S: u64 = 7 * DAY_S;
 /// Nodes also accept the next TOTP code, which a user's second enrolment within one script needs.
 pub(super) const NEXT_CODE_S: u64 = 30;
 
-fn policies(values: Value) -> SetPolicies {
+fn policies_request(values: Value) -> SetPolicies {
     SetPolicies { values, replaces: true, author: None }
 }
 
@@ -30,27 +30,27 @@ pub(super) struct Enrollee {
 
 impl Enrollee {
     /// Signs in with the password, which must result in an enrolment ticket that opens nothing else.
-    fn proof(&self, probe: &Probe, link: Option<&str>) -> Result<EnrolmentProof> {
+    fn enrolment_proof(&self, probe: &Probe, link: Option<&str>) -> Result<EnrolmentProof> {
         let Some(FirstFactorResult::Half(ticket)) = probe.log_in(&self.name, &self.password) else {
             bail!("a user who must set up a second factor did not receive an enrolment ticket");
         };
         let second_step = VerifySecondFactor { ticket: ticket.0.clone(), proof: factors::code_proof("000000") };
         ensure!(
-            probe.ask(OpenSession { cookie: ticket.0.clone() }).is_err() && probe.ask(second_step).is_err(),
+            probe.evaluate(OpenSession { cookie: ticket.0.clone() }).is_err() && probe.evaluate(second_step).is_err(),
             "an enrolment ticket opens a session"
         );
         let proof = EnrolmentProof { ticket: ticket.0, link: link.map(|link| link.to_owned().into()) };
         ensure!(
-            probe.ask(ReadEnrolment(proof.clone())).is_ok(),
+            probe.evaluate(ReadEnrolment(proof.clone())).is_ok(),
             "a second factor that should be invalid is still in force"
         );
         Ok(proof)
     }
 
     /// The request that sets up a new authenticator app with its code of `ahead_s` from now; `None` if it is refused.
-    fn enrolment(&self, probe: &Probe, link: Option<&str>, ahead_s: u64) -> Result<Option<Enrol>> {
-        let proof = self.proof(probe, link)?;
-        let Ok(started) = probe.ask(BeginAuthenticatorEnrolment(proof.clone())) else { return Ok(None) };
+    fn enrolment_request(&self, probe: &Probe, link: Option<&str>, ahead_s: u64) -> Result<Option<Enrol>> {
+        let proof = self.enrolment_proof(probe, link)?;
+        let Ok(started) = probe.evaluate(BeginAuthenticatorEnrolment(proof.clone())) else { return Ok(None) };
         let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
         let code = totp::code(&secret, Wall::from_seconds(probe.now_s() + ahead_s));
         let factor = FirstFactor::Authenticator { hidden: started.hidden, code };
@@ -58,18 +58,18 @@ impl Enrollee {
     }
 
     fn can_enrol(&self, probe: &Probe, link: Option<&str>) -> Result<bool> {
-        Ok(self.enrolment(probe, link, 0)?.is_some())
+        Ok(self.enrolment_request(probe, link, 0)?.is_some())
     }
 }
 
 impl ScriptRunner {
     /// Whether the cluster accepts policies, which it does not while a member runs an older release.
     fn accepts_policies(&self) -> bool {
-        self.probe().ask(policies(json!({ "two_factor": "everyone" }))).is_ok()
+        self.probe().evaluate(policies_request(json!({ "two_factor": "everyone" }))).is_ok()
     }
 
     async fn restore_policies(&mut self) -> Result<()> {
-        self.ask(policies(json!({}))).await?;
+        self.request(policies_request(json!({}))).await?;
         self.ledger.requires_two_factors = false;
         self.replica.await_agreement().await;
         Ok(())
@@ -81,16 +81,16 @@ impl ScriptRunner {
         if !self.accepts_policies() {
             return Ok(());
         }
-        self.grant().await?;
+        self.pick_grant().await?;
         for is_strict_here in [true, false] {
             self.replica.await_agreement().await;
             let (strict, lax) = (json!({ "two_factor": "everyone" }), json!({ "two_factor_grace_days": 30 }));
             let (here, there) =
                 if is_strict_here || !self.replica.has_peer() { (strict, lax) } else { (lax, strict) };
             if self.replica.has_peer() {
-                self.replica.spawn_at_peer(policies(there));
+                self.replica.spawn_at_peer(policies_request(there));
             }
-            self.ask(policies(here)).await?;
+            self.request(policies_request(here)).await?;
             self.replica.await_agreement().await;
             self.ledger.requires_two_factors = true;
             let (who, password) = (self.who, self.account().password.clone());
@@ -106,9 +106,9 @@ impl ScriptRunner {
 
     /// Under a password policy, an administrator cannot assign a common password.
     async fn require_strong_passwords(&mut self) -> Result<()> {
-        self.ask(policies(json!({ "check_passwords": true }))).await?;
+        self.request(policies_request(json!({ "check_passwords": true }))).await?;
         self.replica.await_agreement().await;
-        let accepts = |password| self.probe().ask(new_user("password-probe", password, json!({}))).is_ok();
+        let accepts = |password| self.probe().evaluate(new_user("password-probe", password, json!({}))).is_ok();
         ensure!(accepts("kettle orbit mango"), "a password policy refused a passphrase");
         ensure!(!accepts("password1234"), "a common password was accepted under a password policy");
         self.restore_policies().await
@@ -119,40 +119,43 @@ impl ScriptRunner {
         if !self.accepts_policies() {
             return Ok(());
         }
-        let user =
-            Enrollee { name: format!("enrollee{}", self.ledger.script_count), password: self.probe().unique() };
+        let user = Enrollee {
+            name: format!("enrollee{}", self.ledger.script_count),
+            password: self.probe().unique_string(),
+        };
         let group = format!("guarded{}", self.ledger.script_count);
-        self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
-        self.ask(new_user(&user.name, &user.password, json!({}))).await?;
-        self.ask(policies(json!({ "two_factor_groups": [group] }))).await?;
-        self.ask(SetMembership { user: user.name.clone(), group, belongs: true }).await?;
+        self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
+        self.request(new_user(&user.name, &user.password, json!({}))).await?;
+        self.request(policies_request(json!({ "two_factor_groups": [group] }))).await?;
+        self.request(SetMembership { user: user.name.clone(), group, belongs: true }).await?;
         self.replica.await_agreement().await;
-        let late = self.probe().later(GRACE_S + HOUR_S);
+        let late = self.probe().advanced_by(GRACE_S + HOUR_S);
         ensure!(!user.can_enrol(&late, None)?, "a user can enrol without a link after the grace period");
 
-        let first = || user.enrolment(&self.probe(), None, 0)?.context("a user cannot enrol during the grace period");
+        let first =
+            || user.enrolment_request(&self.probe(), None, 0)?.context("a user cannot enrol during the grace period");
         let (own, other) = (first()?, first()?);
         if self.replica.has_peer() {
             self.replica.spawn_at_peer(other);
-            self.ask(own).await?;
+            self.request(own).await?;
             self.replica.await_agreement().await;
             let needs_link = !user.can_enrol(&self.probe(), None).context("after two concurrent first enrolments")?;
             ensure!(needs_link, "a user can enrol without a link after two concurrent first enrolments");
         } else {
-            self.ask(own).await?;
-            self.ask(ResetFactors { name: user.name.clone() }).await?;
+            self.request(own).await?;
+            self.request(ResetFactors { name: user.name.clone() }).await?;
         }
 
-        let link = self.ask(MakeEnrolmentLink { user: user.name.clone(), maker: Actor::Operator }).await?;
+        let link = self.request(MakeEnrolmentLink { user: user.name.clone(), maker: Actor::Operator }).await?;
         let link = link_secret(&link.context("no enrolment link was created")?);
         match self.replica.http() {
             Some(node) => node.enrol_with_link(&user, &link).await?,
             None => {
-                let enrolment = user.enrolment(&self.probe(), Some(&link), NEXT_CODE_S)?;
-                self.ask(enrolment.context("a valid enrolment link is rejected")?).await?;
+                let enrolment = user.enrolment_request(&self.probe(), Some(&link), NEXT_CODE_S)?;
+                self.request(enrolment.context("a valid enrolment link is rejected")?).await?;
             }
         }
-        self.ask(ResetFactors { name: user.name.clone() }).await?;
+        self.request(ResetFactors { name: user.name.clone() }).await?;
         for link in [None, Some(link.as_str())] {
             ensure!(!user.can_enrol(&self.probe(), link)?, "a user can enrol without a new link after a reset");
         }

@@ -35,7 +35,7 @@ struct CallbackInputs {
     userinfo: Value,
 }
 
-pub(crate) fn settings(name: &str) -> Upstream {
+pub(crate) fn upstream_settings(name: &str) -> Upstream {
     Upstream {
         name: name.into(),
         title: String::new(),
@@ -51,13 +51,13 @@ pub(crate) fn settings(name: &str) -> Upstream {
     }
 }
 
-/// Answers a call of a node to the provider.
-fn provider(work: Work, callback: Option<&CallbackInputs>) -> WorkResult {
+/// Responds to a node's request to the provider.
+fn provider_response(work: Work, callback: Option<&CallbackInputs>) -> WorkResult {
     let Work::Call(call) = work else { return jobs::work(work) };
-    let issuer = settings(PROVIDER).issuer;
+    let issuer = upstream_settings(PROVIDER).issuer;
     let answer = match (call.address.rsplit('/').next(), callback) {
         (Some("token"), Some(callback)) => {
-            json!({ "id_token": callback.id_token.signed(), "access_token": "opaque" })
+            json!({ "id_token": callback.id_token.to_signed(), "access_token": "opaque" })
         }
         (Some("userinfo"), Some(callback)) => callback.userinfo.clone(),
         (Some("jwks"), _) => HONEST_KEY.jwks(),
@@ -77,7 +77,7 @@ impl CallbackInputs {
         let answer = Form::parse(self.query.query().as_bytes()).ok()?;
         let question =
             UpstreamCallback { upstream: PROVIDER.into(), answer, cookie: self.cookie.clone().map(Into::into) };
-        probe.ask_with(question, &mut |work| provider(work, Some(self))).who.ok()
+        probe.evaluate_with(question, &mut |work| provider_response(work, Some(self))).who.ok()
     }
 }
 
@@ -86,22 +86,23 @@ impl Probe {
     /// accepts. Also checks that the node rejects flawed responses.
     fn sign_in_upstream(&self, userinfo: Value) -> Result<ExternalIdentity> {
         let leave = StartUpstreamSignIn { upstream: PROVIDER.into(), request: "to=/ui/account".into(), ties: None };
-        let redirect = self.ask_with(leave, &mut |work| provider(work, None))?;
+        let redirect = self.evaluate_with(leave, &mut |work| provider_response(work, None))?;
         let sent: BTreeMap<String, String> = serde_urlencoded::from_str(&redirect.address)?;
         let (state, nonce) = sent.get("state").zip(sent.get("nonce")).context("state or nonce is missing")?;
-        let id_token = Jwt::new(self, &settings(PROVIDER).issuer, "").with("sub", userinfo["sub"].clone());
+        let id_token =
+            Jwt::new(self, &upstream_settings(PROVIDER).issuer, "").with_claim("sub", userinfo["sub"].clone());
         let valid = CallbackInputs {
             query: Request::default().with("code", "opaque").with("state", state),
             cookie: Some(redirect.cookie.to_string()),
-            id_token: id_token.with("aud", CLIENT_ID).with("nonce", nonce.as_str()),
+            id_token: id_token.with_claim("aud", CLIENT_ID).with_claim("nonce", nonce.as_str()),
             userinfo,
         };
         let mut tokens = valid.id_token.invalid_variants(self);
         tokens.extend([
-            ("with another nonce", valid.id_token.with("nonce", "other")),
-            ("without a nonce", id_token.with("aud", CLIENT_ID)),
-            ("with another authorized party (azp)", valid.id_token.with("azp", "other")),
-            ("from an old sign-in", valid.id_token.with("auth_time", self.now_s() - HOUR_S)),
+            ("with another nonce", valid.id_token.with_claim("nonce", "other")),
+            ("without a nonce", id_token.with_claim("aud", CLIENT_ID)),
+            ("with another authorized party (azp)", valid.id_token.with_claim("azp", "other")),
+            ("from an old sign-in", valid.id_token.with_claim("auth_time", self.now_s() - HOUR_S)),
         ]);
         let invalid = [
             ("in another browser", CallbackInputs { cookie: Some("other".into()), ..valid.clone() }),
@@ -124,7 +125,7 @@ impl Probe {
     }
 
     pub fn may_create_link(&self, maker: &str, user: &str) -> bool {
-        self.ask(MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::User(maker.into()) })
+        self.evaluate(MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::User(maker.into()) })
             .is_ok()
     }
 }
@@ -136,7 +137,7 @@ impl ScriptRunner {
     pub async fn sign_in_by_provider(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
         let mut identity = self.probe().sign_in_upstream(json!({
-            "sub": self.probe().unique(),
+            "sub": self.probe().unique_string(),
             "preferred_username": who,
             "email": account.email,
             "email_verified": true,
@@ -147,7 +148,7 @@ impl ScriptRunner {
             return self.link_upstream(identity).await;
         }
         let first =
-            self.ask(LogInFromUpstream(identity.clone())).await?.signed_in().map(|logged_in| logged_in.session);
+            self.request(LogInFromUpstream(identity.clone())).await?.signed_in().map(|logged_in| logged_in.session);
         let first = first.filter(|session| session.sub != account.sub && session.user != self.name());
         let first = first.with_context(|| format!("an upstream user with the same name is signed in as {who}"))?;
         ensure!(
@@ -158,11 +159,11 @@ impl ScriptRunner {
         self.ledger.present_all(&self.probe())?;
         identity.claims.insert("groups".into(), json!([SUPPORT]));
         ensure!(
-            self.probe().ask(LogInFromUpstream(identity.clone())).is_err(),
+            self.probe().evaluate(LogInFromUpstream(identity.clone())).is_err(),
             "a user who left the allowed group signed in through an upstream provider"
         );
         identity.claims.insert("groups".into(), json!([STAFF]));
-        let again = self.ask(LogInFromUpstream(identity.clone())).await?.signed_in();
+        let again = self.request(LogInFromUpstream(identity.clone())).await?.signed_in();
         ensure!(
             again.is_some_and(|again| again.session.sub == first.sub),
             "two users were created for one upstream account"
@@ -174,11 +175,11 @@ impl ScriptRunner {
         self.change_address_at_provider(&first.user, &mut identity).await?;
         if let Some(browser) = self.sign_in().await? {
             let tie = LinkUpstream { who: identity.clone(), session: browser.session };
-            ensure!(self.probe().ask(tie).is_err(), "{who} can link another user's upstream account");
+            ensure!(self.probe().evaluate(tie).is_err(), "{who} can link another user's upstream account");
         }
-        self.ask(SetDisabled { name: first.user, disabled: true }).await?;
+        self.request(SetDisabled { name: first.user, disabled: true }).await?;
         ensure!(
-            self.probe().ask(LogInFromUpstream(identity)).is_err(),
+            self.probe().evaluate(LogInFromUpstream(identity)).is_err(),
             "a disabled user signed in through an upstream provider"
         );
         Ok(())
@@ -187,21 +188,24 @@ impl ScriptRunner {
     /// The address of a user whom the provider created changes there, and then changes back. Each sign-in brings the
     /// current address, and permanently invalidates the links that were mailed to the previous one.
     async fn change_address_at_provider(&mut self, user: &str, identity: &mut ExternalIdentity) -> Result<()> {
-        let [first, second] = [(); 2].map(|()| format!("{}@partner.example", self.probe().unique()));
+        let [first, second] = [(); 2].map(|()| format!("{}@partner.example", self.probe().unique_string()));
         for address in [&first, &second] {
             identity.claims.insert("email".into(), json!(address));
-            self.ask(LogInFromUpstream(identity.clone())).await?;
+            self.request(LogInFromUpstream(identity.clone())).await?;
             self.ledger.present_just_ended(&self.probe())?;
             let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
-            let link = self.probe().ask(MakeMailedLink { like, address: address.clone() })?;
+            let link = self.probe().evaluate(MakeMailedLink { like, address: address.clone() })?;
             let link = link_secret(&link.context("no link was created")?);
             let number = self.track(Credential::new(format!("a link emailed to {address}"), move |probe, _| {
-                Ok(probe.ask(ReadLink { link: link.clone().into(), session: None }).is_ok())
+                Ok(probe.evaluate(ReadLink { link: link.clone().into(), session: None }).is_ok())
             }))?;
-            self.ledger.end(Dependency::Credential(number), "the email address has since changed at the provider");
+            self.ledger.revoke_dependents(
+                Dependency::Credential(number),
+                "the email address has since changed at the provider",
+            );
         }
         identity.claims.insert("email".into(), json!(first));
-        self.ask(LogInFromUpstream(identity.clone())).await?;
+        self.request(LogInFromUpstream(identity.clone())).await?;
         self.ledger.present_just_ended(&self.probe())
     }
 
@@ -212,15 +216,15 @@ impl ScriptRunner {
         let who = self.who;
         identity.claims.clear();
         identity.claims.insert("preferred_username".into(), json!("newcomer"));
-        identity.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique())));
+        identity.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique_string())));
         let groups =
             Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT).into_iter().chain([STAFF]));
         identity.claims.insert("groups".into(), json!(groups));
-        self.ask(LinkUpstream { who: identity.clone(), session: browser.session }).await?;
-        self.ask(LogInFromUpstream(identity.clone())).await?;
+        self.request(LinkUpstream { who: identity.clone(), session: browser.session }).await?;
+        self.request(LogInFromUpstream(identity.clone())).await?;
         self.ledger.present_all(&self.probe())?;
         let credential = Credential::new(format!("{who}'s upstream account"), move |probe, ledger| {
-            match probe.ask(LogInFromUpstream(identity.clone())) {
+            match probe.evaluate(LogInFromUpstream(identity.clone())) {
                 Ok(FirstFactorResult::In(logged_in)) if logged_in.session.user == who.to_string() => {
                     let has_factor = ledger.users.get(&who).is_some_and(|account| account.authenticator.is_some());
                     ensure!(!has_factor, "the upstream sign-in started a session without the second factor");
@@ -230,13 +234,13 @@ impl ScriptRunner {
                 Ok(FirstFactorResult::In(_)) | Err(_) => Ok(false),
             }
         });
-        self.track(credential.ends_with([Dependency::Account(who)]).needs(Precondition::Enabled(who))).map(drop)
+        self.track(credential.ends_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
     }
 
     pub async fn sign_in_by_directory(&mut self) -> Result<()> {
         let log_in = || LogIn { username: "clerk".into(), password: DIRECTORY_PASSWORD.to_owned().into() };
         let session = self
-            .ask(log_in())
+            .request(log_in())
             .await?
             .signed_in()
             .context("a second factor is required, but the user has none")?
@@ -254,18 +258,18 @@ impl ScriptRunner {
                 other => jobs::work(other),
             };
             ensure!(
-                probe.ask_with(log_in(), &mut outside).is_err(),
+                probe.evaluate_with(log_in(), &mut outside).is_err(),
                 "a directory user signed in without confirmation from the directory"
             );
         }
         let name = session.user.clone();
-        let is_changed = probe.ask(ChangePassword { session, password: probe.unique().into() }).is_ok();
+        let is_changed = probe.evaluate(ChangePassword { session, password: probe.unique_string().into() }).is_ok();
         ensure!(
             !is_changed && !probe.may_create_link(testkit::USER, &name),
             "a directory user's password can be changed locally"
         );
-        self.ask(SetDisabled { name: name.clone(), disabled: true }).await?;
-        ensure!(self.probe().ask(log_in()).is_err(), "a disabled user signed in through the directory");
-        self.ask(SetDisabled { name, disabled: false }).await
+        self.request(SetDisabled { name: name.clone(), disabled: true }).await?;
+        ensure!(self.probe().evaluate(log_in()).is_err(), "a disabled user signed in through the directory");
+        self.request(SetDisabled { name, disabled: false }).await
     }
 }

@@ -20,20 +20,20 @@ impl ScriptRunner {
             return Ok(());
         }
         self.replica.await_agreement().await;
-        match self.below(9) {
+        match self.random_below(9) {
             0 => {
-                self.disable().await?;
+                self.disable_user().await?;
                 self.replica.await_agreement().await;
                 self.replica.spawn_at_peer(SetDisabled { name, disabled: false });
-                self.disable().await
+                self.disable_user().await
             }
             1 => {
                 if !self.account().denied.contains(&app) {
-                    self.deny().await?;
+                    self.toggle_denial().await?;
                     self.replica.await_agreement().await;
                 }
-                self.replica.spawn_at_peer(self.denial(false));
-                self.ask(self.denial(true)).await
+                self.replica.spawn_at_peer(self.denial_request(false));
+                self.request(self.denial_request(true)).await
             }
             2 => {
                 self.replica
@@ -43,7 +43,7 @@ impl ScriptRunner {
             3 => {
                 let group = self.one_of(&[GROUPS[0], ADMINS]).into();
                 self.replica.spawn_at_peer(SetMembership { user: name.clone(), group, belongs: true });
-                self.replica.spawn_at_peer(new_password(name, &self.probe().unique()));
+                self.replica.spawn_at_peer(new_password(name, &self.probe().unique_string()));
                 self.delete_user().await
             }
             4 | 5 => self.race_rules().await,
@@ -55,14 +55,15 @@ impl ScriptRunner {
 
     /// Two nodes concurrently set access rules for one app. Afterwards a user must satisfy both.
     async fn race_rules(&mut self) -> Result<()> {
-        self.ask(ExpectedRule { groups: Some(Vec::new()), ..ExpectedRule::default() }.edit_request(self.app)).await?;
+        self.request(ExpectedRule { groups: Some(Vec::new()), ..ExpectedRule::default() }.edit_request(self.app))
+            .await?;
         self.replica.await_agreement().await;
         let rules = GROUPS.map(|group| ExpectedRule {
             groups: (!self.once_in(3)).then(|| vec![group]),
             wants_second_factor: self.once_in(5),
         });
         self.replica.spawn_at_peer(rules[1].edit_request(self.app));
-        self.ask(rules[0].edit_request(self.app)).await?;
+        self.request(rules[0].edit_request(self.app)).await?;
         // The peer's response is not awaited, so a crash could still lose its rule.
         self.replica.await_agreement().await;
         self.ledger.rules.insert(self.app, rules.into());
@@ -71,15 +72,17 @@ impl ScriptRunner {
 
     /// Two nodes each accept a different recovery code concurrently. Afterwards both codes must be used up.
     async fn race_recovery_codes(&mut self) -> Result<()> {
-        let Some(ticket) = self.probe().ticket(&self.ledger, self.who) else { return Ok(()) };
+        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else { return Ok(()) };
         let Some((here, there)) = self.next_recovery_code()?.zip(self.next_recovery_code()?) else { return Ok(()) };
         self.replica
             .spawn_at_peer(VerifySecondFactor { ticket: ticket.clone(), proof: factors::code_proof(&there.1) });
-        self.ask(VerifySecondFactor { ticket, proof: factors::code_proof(&here.1) }).await?;
+        self.request(VerifySecondFactor { ticket, proof: factors::code_proof(&here.1) }).await?;
         self.replica.await_agreement().await;
         for number in [here.0, there.0] {
-            self.ledger
-                .end(Dependency::Credential(number), "it was used while another node accepted a different code");
+            self.ledger.revoke_dependents(
+                Dependency::Credential(number),
+                "it was used while another node accepted a different code",
+            );
         }
         Ok(())
     }
@@ -91,7 +94,7 @@ impl ScriptRunner {
         let mut administrator = new_user(&name, "there", json!({}));
         administrator.groups.insert(ADMINS.into());
         self.replica.spawn_at_peer(administrator);
-        let own = self.ask(new_user(&name, "here", json!({}))).await?;
+        let own = self.request(new_user(&name, "here", json!({}))).await?;
         self.replica.await_agreement().await;
         let probe = self.probe();
         let opens = |password| Some(probe.log_in(&name, password)?.signed_in()?.session.sub == own);
@@ -109,15 +112,16 @@ impl ScriptRunner {
         let name = format!("guest{}", self.ledger.script_count);
         let mut invited = new_user(&name, "", json!({}));
         invited.password = None;
-        self.ask(invited).await?;
+        self.request(invited).await?;
         let link = self
-            .ask(MakeLink { user: name.clone(), purpose: LinkPurpose::Invitation, maker: Actor::Operator })
+            .request(MakeLink { user: name.clone(), purpose: LinkPurpose::Invitation, maker: Actor::Operator })
             .await?;
         let link = link_secret(&link.context("no link was created")?);
         let passwords = ["the invitee's password", "the attacker's password"];
         let [own, stolen] = passwords.map(|password| use_link_request(&link, &name, None, password));
-        let works =
-            |after_s| self.probe().later(after_s).ask(use_link_request(&link, &name, None, passwords[0])).is_ok();
+        let works = |after_s| {
+            self.probe().advanced_by(after_s).evaluate(use_link_request(&link, &name, None, passwords[0])).is_ok()
+        };
         ensure!(
             works(7 * DAY_S - MINUTE_S) && !works(7 * DAY_S + MINUTE_S),
             "an invitation's lifetime is not seven days"
@@ -125,7 +129,7 @@ impl ScriptRunner {
         ensure!(self.probe().log_in(&name, "").is_none(), "a user who has no password yet can sign in");
         self.replica.await_agreement().await;
         self.replica.spawn_at_peer(stolen);
-        self.ask(own).await?;
+        self.request(own).await?;
         self.replica.await_agreement().await;
         let opens = passwords.iter().any(|password| self.probe().log_in(&name, password).is_some());
         ensure!(!opens, "a password is accepted although its link was used on two nodes concurrently");

@@ -1,15 +1,15 @@
-//! The operation in which the directory changes while its users are signed in. A user who is removed or locked must
-//! lose access permanently, and an outage or a partial answer must sign no one out.
+//! A script in which the directory changes while its users are signed in. A user who is removed or locked must lose
+//! access permanently, and an outage or a partial response must not sign any user out.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::login::{IssuedSession, LogIn, OpenSession, Recheck, RecheckUser};
 use symbolon_core::oauth::{Authorize, NotifyApps};
 use symbolon_core::request::{DirectoryQuery, Work};
 
-use super::authorization::{parameters, response_param};
+use super::authorization::{authorization_params, response_param};
 use super::codes::VERIFIER;
 use super::jobs;
-use super::keys::claims_of;
+use super::keys::unverified_claims;
 use super::request::Request;
 use super::*;
 use crate::environment::directory::{COLLEAGUE, DIRECTORY_PASSWORD, EMPLOYEE};
@@ -20,7 +20,7 @@ const DEADLINE_MS: u64 = 3000;
 const POLL_MS: u64 = 20;
 
 /// What the employee received at one sign-in.
-struct Access {
+struct EmployeeCredentials {
     /// The numbers of the session and the refresh token in the ledger.
     credentials: [usize; 2],
     sid: [u8; 16],
@@ -31,7 +31,7 @@ struct Access {
 
 impl Probe {
     pub(super) fn accepts_cookie(&self, cookie: &str) -> bool {
-        self.ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok()
+        self.evaluate(OpenSession { cookie: cookie.to_owned().into() }).is_ok()
     }
 }
 
@@ -48,7 +48,10 @@ impl ScriptRunner {
 
         if self.once_in(2) {
             self.recheck_with(EmployeeLeftGroup).await?;
-            ensure!(!self.probe().grants(&access.refresh), "a user keeps a group that the directory no longer gives");
+            ensure!(
+                !self.probe().issues_tokens(&access.refresh),
+                "a user keeps a group that the directory no longer gives"
+            );
             ensure!(
                 self.probe().accepts_cookie(&access.cookie),
                 "a user was signed out for leaving a directory group"
@@ -84,27 +87,27 @@ impl ScriptRunner {
         });
         let id = Some(format!("intranet-{}", self.ledger.script_count));
         let given = ClientOptions { id, rule: json!({ "for": [HELPERS] }), ..ClientOptions::default() };
-        Ok(self.ask(CreateClientWithOptions(new_client(&profile)?, given)).await?.id)
+        Ok(self.request(CreateClientWithOptions(new_client(&profile)?, given)).await?.id)
     }
 
     pub(super) async fn sign_in_to_directory(&self, name: &str) -> Result<IssuedSession> {
         let passed =
-            self.ask(LogIn { username: name.into(), password: DIRECTORY_PASSWORD.to_owned().into() }).await?;
+            self.request(LogIn { username: name.into(), password: DIRECTORY_PASSWORD.to_owned().into() }).await?;
         passed.signed_in().context("a second factor is required, but the user has none")
     }
 
     /// Signs the employee in to the app, and records the session and the refresh token in the ledger.
-    async fn use_intranet(&mut self, app: &str) -> Result<Access> {
+    async fn use_intranet(&mut self, app: &str) -> Result<EmployeeCredentials> {
         let IssuedSession { cookie, session } = self.sign_in_to_directory(EMPLOYEE).await?;
-        let query = parameters(app, REDIRECT_URI, "openid").query();
+        let query = authorization_params(app, REDIRECT_URI, "openid").query();
         let answer = self.replica.request(Authorize::new(&query, Some(cookie.clone()))).await?;
         let code =
             response_param(&answer, "code").context("a directory user in a mapped group did not receive a code")?;
         let grant = |kind: &str| Request::default().with("client_id", app).with("grant_type", kind);
         let redeem = grant("authorization_code").with("code", code).with("code_verifier", VERIFIER);
-        let reply = self.tokens(&redeem.with("redirect_uri", REDIRECT_URI)).await?;
+        let reply = self.request_tokens(&redeem.with("redirect_uri", REDIRECT_URI)).await?;
         let refresh_token = reply.refresh_token.context("the response contains no refresh token")?;
-        let id_token = claims_of(&reply.id_token.context("the response contains no ID token")?);
+        let id_token = unverified_claims(&reply.id_token.context("the response contains no ID token")?);
         let (cookie, refresh) = (cookie.to_string(), grant("refresh_token").with("refresh_token", refresh_token));
         let (shown, sent) = (cookie.clone(), refresh.clone());
         let credentials = [
@@ -112,17 +115,19 @@ impl ScriptRunner {
                 Ok(probe.accepts_cookie(&shown))
             }))?,
             self.track(Credential::new("a directory user's refresh token".into(), move |probe, _| {
-                Ok(probe.grants(&sent))
+                Ok(probe.issues_tokens(&sent))
             }))?,
         ];
-        Ok(Access { credentials, sid: session.sid, cookie, refresh, id_token })
+        Ok(EmployeeCredentials { credentials, sid: session.sid, cookie, refresh, id_token })
     }
 
-    async fn remove_employee(&mut self, access: &Access) -> Result<()> {
+    async fn remove_employee(&mut self, access: &EmployeeCredentials) -> Result<()> {
         self.recheck_with(self.one_of(&[DirectoryState::EmployeeLocked, DirectoryState::EmployeeRemoved])).await?;
         for number in access.credentials {
-            self.ledger
-                .end(Dependency::Credential(number), "the user was removed from the directory or locked there");
+            self.ledger.revoke_dependents(
+                Dependency::Credential(number),
+                "the user was removed from the directory or locked there",
+            );
         }
         self.ledger.present_just_ended(&self.probe())?;
         let fits = |token: &Value| ["aud", "sub", "sid"].iter().all(|name| token[name] == access.id_token[name]);
@@ -130,8 +135,8 @@ impl ScriptRunner {
         match self.replica.http() {
             Some(node) => is_notified = node.sends_logout_token(fits).await,
             None => {
-                self.probe().ask_with(NotifyApps { sid: access.sid }, &mut |work| {
-                    is_notified |= matches!(&work, Work::Tell { text, .. } if fits(&claims_of(text)));
+                self.probe().evaluate_with(NotifyApps { sid: access.sid }, &mut |work| {
+                    is_notified |= matches!(&work, Work::Tell { text, .. } if fits(&unverified_claims(text)));
                     jobs::work(work)
                 });
             }
@@ -142,7 +147,8 @@ impl ScriptRunner {
 
     fn set_directory(&self, state: DirectoryState) {
         if let Some(node) = self.replica.http() {
-            (0..node.gateway.nodes()).for_each(|index| node.gateway.outside(index).set_directory(state));
+            (0..node.gateway.node_count())
+                .for_each(|index| node.gateway.external_services(index).set_directory(state));
         }
     }
 
@@ -153,11 +159,12 @@ impl ScriptRunner {
         let Some(node) = self.replica.http() else { return self.drive_recheck(state).await };
         self.set_directory(state);
         let gateway = &node.gateway;
-        let before: Vec<u64> = (0..gateway.nodes()).map(|index| gateway.outside(index).surveys()).collect();
-        // When a node begins its second survey, its first complete one has been applied.
-        let is_done = |index: usize| gateway.outside(index).surveys() >= before[index] + 2;
+        let before: Vec<u64> =
+            (0..gateway.node_count()).map(|index| gateway.external_services(index).account_scan_count()).collect();
+        // When a node begins its second account scan, its first complete one has been applied.
+        let is_done = |index: usize| gateway.external_services(index).account_scan_count() >= before[index] + 2;
         for _ in 0..DEADLINE_MS / POLL_MS {
-            if (0..gateway.nodes()).all(|index| is_done(index) || gateway.view(index).is_none()) {
+            if (0..gateway.node_count()).all(|index| is_done(index) || gateway.view(index).is_none()) {
                 break;
             }
             gateway.sleep(POLL_MS).await;
@@ -171,10 +178,10 @@ impl ScriptRunner {
         let view = self.replica.view().context("the node stopped during the operation")?;
         let mut recheck = Recheck::default();
         while let Some(subjects) = recheck.next_batch(&view) {
-            recheck.receive(&view, self.replica.now().wall, state.answer_survey(&subjects));
+            recheck.receive(&view, self.replica.now().wall, state.respond_to_scan(&subjects));
         }
         for user in recheck.finish(0).users {
-            let answer = state.attest(&DirectoryQuery::Person { subject: user.subject.clone() });
+            let answer = state.respond_to_query(&DirectoryQuery::Person { subject: user.subject.clone() });
             self.replica.request(RecheckUser { user, answer }).await?;
         }
         Ok(())

@@ -3,8 +3,8 @@
 use symbolon_core::admin::{ManageRegistration, Register, RegistrationAction};
 use symbolon_core::oauth::{Authorization, GrantConsent, Introspect};
 
-use super::authorization::{parameters, response_param};
-use super::keys::claims_of;
+use super::authorization::{authorization_params, response_param};
+use super::keys::unverified_claims;
 use super::request::Request;
 use super::*;
 
@@ -22,17 +22,17 @@ impl ScriptRunner {
             "consent_required": false,
             "access_token_claims": true,
         });
-        let own = Request::grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
-        let ordinary = self.tokens(&own.with("scope", "read")).await?.access_token;
+        let own = Request::for_grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
+        let ordinary = self.request_tokens(&own.with("scope", "read")).await?.access_token;
         for token in [None, Some(ordinary.clone())] {
             // While an MCP server exists, a caller without a token gets a client ID that is valid only for MCP.
-            let answer = self.probe().ask(Register::new(document.clone(), token));
+            let answer = self.probe().evaluate(Register::new(document.clone(), token));
             ensure!(
                 !answer.is_ok_and(|answer| answer["registration_access_token"].is_string()),
                 "an app can be registered without a valid token"
             );
         }
-        let initial_token = self.tokens(&own.with("scope", "register_clients")).await?.access_token;
+        let initial_token = self.request_tokens(&own.with("scope", "register_clients")).await?.access_token;
         let answer = self.register_app(&document, initial_token).await?;
         ensure!(answer["access_token_claims"] != true, "a self-registered app enabled access_token_claims");
         let [id, secret, token] = ["client_id", "client_secret", "registration_access_token"]
@@ -41,23 +41,23 @@ impl ScriptRunner {
             |id: &str, token: &str, wish| ManageRegistration { id: id.into(), token: token.to_owned().into(), wish };
         for (id, token) in [(id, secret), (id, ""), ("stranger", token)] {
             ensure!(
-                self.probe().ask(manage(id, token, RegistrationAction::Read)).is_err(),
+                self.probe().evaluate(manage(id, token, RegistrationAction::Read)).is_err(),
                 "an app can be managed with the wrong token"
             );
         }
         if self.once_in(2) {
             document["client_id"] = json!(id);
-            self.ask(manage(id, token, RegistrationAction::Replace(document))).await?;
+            self.request(manage(id, token, RegistrationAction::Replace(document))).await?;
         }
         let (probe, guest) = (self.probe(), Request::default().with("client_id", id).with("client_secret", secret));
         ensure!(
-            !probe.grants(&guest.with("grant_type", "client_credentials")),
+            !probe.issues_tokens(&guest.with("grant_type", "client_credentials")),
             "a self-registered app received service tokens"
         );
-        let found = probe.ask(Introspect::new(guest.with("token", ordinary).to_core(&probe)))?;
+        let found = probe.evaluate(Introspect::new(guest.with("token", ordinary).to_core(&probe)))?;
         ensure!(json!(found)["active"] == false, "a self-registered app can introspect other apps' tokens");
         let access = self.authorize_registered_app(&guest).await?;
-        self.ask(manage(id, token, RegistrationAction::Delete)).await?;
+        self.request(manage(id, token, RegistrationAction::Delete)).await?;
         let found = access.and_then(|access| self.probe().introspect(&self.ledger, App::Auditor, &access));
         ensure!(found.is_none(), "a token is still valid after its app's registration was deleted");
         Ok(())
@@ -66,22 +66,22 @@ impl ScriptRunner {
     /// The user authorizes the self-registered app, which must receive only the `openid` scope. Returns its access
     /// token.
     async fn authorize_registered_app(&mut self, guest: &Request) -> Result<Option<String>> {
-        let Some(browser) = self.browser().await? else { return Ok(None) };
-        let request = parameters(&guest.form["client_id"], REDIRECT_URI, "openid groups payroll");
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(None) };
+        let request = authorization_params(&guest.form["client_id"], REDIRECT_URI, "openid groups payroll");
         let request = request.with("claims", json!({ "userinfo": { "groups": null } }));
-        let Authorization::Consent(page) = self.probe().visit(&request.query(), &browser) else {
+        let Authorization::Consent(page) = self.probe().visit_authorize(&request.query(), &browser) else {
             bail!("a self-registered app does not require consent");
         };
         let next =
             self.replica.request(GrantConsent { request: page.request, cookie: browser.cookie.clone() }).await?;
-        let code = next.and_then(|next| response_param(&self.probe().visit(&next, &browser), "code"));
+        let code = next.and_then(|next| response_param(&self.probe().visit_authorize(&next, &browser), "code"));
         let redemption = guest
             .with("grant_type", "authorization_code")
             .with("code", code.context("the response contains no code")?);
         let redemption = redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", codes::VERIFIER);
-        let token = self.tokens(&redemption).await?.access_token;
+        let token = self.request_tokens(&redemption).await?.access_token;
         let claims = self.probe().userinfo(&guest.with("token", &token)).context("userinfo rejects a new token")?;
-        let is_restricted = claims_of(&token)["scope"] == "openid" && claims["groups"].is_null();
+        let is_restricted = unverified_claims(&token)["scope"] == "openid" && claims["groups"].is_null();
         ensure!(is_restricted, "a self-registered app received groups or service scopes");
         ensure!(self.ledger.subjects.keys().all(|sub| claims["sub"] != *sub), "two sectors share a pairwise sub");
         Ok(Some(token))

@@ -14,7 +14,7 @@ use super::*;
 const MAX_AGE_S: u64 = 60 * DAY_S;
 
 impl ScriptRunner {
-    /// Signs in again in the person's own browser, or in one in which the other person is signed in.
+    /// Signs in again in the user's own browser, or in one in which the other user is signed in.
     pub async fn sign_in_again(&mut self) -> Result<()> {
         let former = match self.open_session(self.who.other()).filter(|_| self.once_in(2)) {
             Some(others) => Some(others),
@@ -24,7 +24,7 @@ impl ScriptRunner {
             }
         };
         let Some(former) = former else { return Ok(()) };
-        self.sign_in_over(&former, self.once_in(2)).await.map(drop)
+        self.sign_in_over_session(&former, self.once_in(2)).await.map(drop)
     }
 
     /// The user signs out on a peer, then signs in with "Stay signed in" on this node, which is partitioned from it.
@@ -37,21 +37,25 @@ impl ScriptRunner {
         self.replica.await_agreement().await;
         self.replica.isolate();
         self.replica.spawn_at_peer(EndSession { sid: former.session.sid, expires: Some(former.session.expires) });
-        self.sign_in_over(&former, true).await?;
+        self.sign_in_over_session(&former, true).await?;
         self.replica.rejoin().await;
         self.ledger.end_session(&former, "the user signed out on the other side of a partition");
         Ok(())
     }
 
-    /// Signs in with all factors in a browser that has this valid cookie. `None` if the person cannot sign in.
-    pub async fn sign_in_over(&mut self, former: &BrowserSession, stays: bool) -> Result<Option<BrowserSession>> {
+    /// Signs in with all factors in a browser that has this valid cookie. `None` if the user cannot sign in.
+    pub async fn sign_in_over_session(
+        &mut self,
+        former: &BrowserSession,
+        stays: bool,
+    ) -> Result<Option<BrowserSession>> {
         if self.account().is_disabled {
             return Ok(None);
         }
         let question = LogIn { username: self.name(), password: self.account().password.clone().into() };
         let passed = match self.replica.http() {
             Some(node) => node.log_in_again(&question, &former.cookie, stays).await?,
-            None => self.ask(question).await?,
+            None => self.request(question).await?,
         };
         let (logged_in, factors) = match passed {
             FirstFactorResult::In(logged_in) => (Some(logged_in), 1),
@@ -62,7 +66,7 @@ impl ScriptRunner {
             logged_in = self.complete_at_replica(logged_in, former, stays).await?;
         }
         let (who, now_s, lifetime_s) = (self.who, self.now_s(), if stays { PERSISTENT_SESSION_S } else { SESSION_S });
-        let limit_s = self.ledger.cookies_of(former)[0].since_s + MAX_AGE_S;
+        let limit_s = self.ledger.session_cookies(former)[0].since_s + MAX_AGE_S;
         let is_continued = logged_in.session.sid == former.session.sid;
         if former.who != who {
             ensure!(!is_continued, "{who} continued the session of {}", former.who);
@@ -89,11 +93,11 @@ impl ScriptRunner {
         former: &BrowserSession,
         stays: bool,
     ) -> Result<IssuedSession> {
-        let session = self.ask(IssueBrowserSession { session: opened.session, stays }).await?.session;
+        let session = self.request(IssueBrowserSession { session: opened.session, stays }).await?.session;
         let RenewedSession { logged_in, replaced } =
-            self.ask(RenewSession { session, former: former.cookie.clone() }).await?;
+            self.request(RenewSession { session, former: former.cookie.clone() }).await?;
         if let Some(replaced) = replaced {
-            self.ask(EndSession { sid: replaced.sid, expires: Some(replaced.expires) }).await?;
+            self.request(EndSession { sid: replaced.sid, expires: Some(replaced.expires) }).await?;
         }
         Ok(logged_in)
     }

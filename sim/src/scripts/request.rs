@@ -9,10 +9,11 @@ use symbolon_core::oauth::{
 
 use super::keys::{ATTACKER_KEY, HONEST_KEY, Jwt, certificate, sha256};
 use super::*;
-use crate::client::api::basic;
+use crate::client::api::basic_auth_header;
 
 pub(super) const KIOSK_HOST: &str = "kiosk.example";
-static KIOSK: LazyLock<Option<Arc<ClientCertificate>>> = LazyLock::new(|| certificate(KIOSK_HOST, 2040, true));
+static KIOSK_CERTIFICATE: LazyLock<Option<Arc<ClientCertificate>>> =
+    LazyLock::new(|| certificate(KIOSK_HOST, 2040, true));
 
 #[derive(Clone, Default)]
 pub(super) struct Request {
@@ -29,8 +30,8 @@ impl Request {
         let id = app.to_string();
         let request = Request {
             assertion: (app == App::Bank).then(|| Jwt::new(probe, &id, &id)),
-            proof: app.uses_dpop().then(|| HONEST_KEY.proof(probe, path)),
-            certificate: KIOSK.clone().filter(|_| app == App::Kiosk),
+            proof: app.uses_dpop().then(|| HONEST_KEY.dpop_proof(probe, path)),
+            certificate: KIOSK_CERTIFICATE.clone().filter(|_| app == App::Kiosk),
             form: [("client_id", id)].into(),
             authorization: None,
         };
@@ -41,21 +42,21 @@ impl Request {
     }
 
     /// A request to the token endpoint.
-    pub fn grant(probe: &Probe, ledger: &Ledger, app: App, grant_type: &str) -> Request {
+    pub fn for_grant(probe: &Probe, ledger: &Ledger, app: App, grant_type: &str) -> Request {
         Request::from_app(probe, ledger, app, "/token").with("grant_type", grant_type)
     }
 
     /// The request of an app to the userinfo endpoint.
-    pub fn userinfo(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
+    pub fn for_userinfo(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
         let request = Request::from_app(probe, ledger, app, "/userinfo").with("token", token);
-        Request { proof: request.proof.map(|proof| proof.with("ath", sha256(token))), ..request }
+        Request { proof: request.proof.map(|proof| proof.with_claim("ath", sha256(token))), ..request }
     }
 
     pub fn with_secret(&self, app: App, secret: &str) -> Request {
         if app == App::Shop {
             return self.with("client_secret", secret);
         }
-        Request { authorization: Some(basic(&app.to_string(), secret)), ..self.clone() }
+        Request { authorization: Some(basic_auth_header(&app.to_string(), secret)), ..self.clone() }
     }
 
     pub fn with(&self, name: &'static str, value: impl ToString) -> Request {
@@ -76,7 +77,7 @@ impl Request {
 
     /// The same request, with a well-formed DPoP proof that is signed by a thief's key.
     pub fn with_attacker_key(&self, probe: &Probe) -> Request {
-        let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..ATTACKER_KEY.proof(probe, "") };
+        let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..ATTACKER_KEY.dpop_proof(probe, "") };
         self.with_proof(self.proof.as_ref().map(stolen))
     }
 
@@ -117,7 +118,7 @@ impl Request {
 
     /// The request as a node reads it. Its JWTs get new ids, so that it is never refused as a replay.
     pub fn to_core(&self, probe: &Probe) -> ClientRequest {
-        self.to_core_with_ids(&probe.unique(), &probe.unique())
+        self.to_core_with_ids(&probe.unique_string(), &probe.unique_string())
     }
 
     /// The request as a node reads it, with these values of `jti`.
@@ -131,7 +132,7 @@ impl Request {
 
     /// The value of the `DPoP` header, with this `jti`.
     pub fn signed_proof(&self, proof_id: &str) -> Option<String> {
-        self.proof.as_ref().map(|proof| proof.with("jti", proof_id).signed())
+        self.proof.as_ref().map(|proof| proof.with_claim("jti", proof_id).to_signed())
     }
 
     /// The encoded form, with this `jti` in its client assertion.
@@ -140,15 +141,15 @@ impl Request {
         if let Some(assertion) = &self.assertion {
             query +=
                 "&client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer&client_assertion=";
-            query += &assertion.with("jti", assertion_id).signed();
+            query += &assertion.with_claim("jti", assertion_id).to_signed();
         }
         query
     }
 }
 
 impl Probe {
-    pub(super) fn grants(&self, request: &Request) -> bool {
-        self.ask(IssueToken(request.to_core(self))).is_ok()
+    pub(super) fn issues_tokens(&self, request: &Request) -> bool {
+        self.evaluate(IssueToken(request.to_core(self))).is_ok()
     }
 
     /// Fails if any of these token requests is granted.
@@ -158,26 +159,27 @@ impl Probe {
         all: impl IntoIterator<Item = (F, Request)>,
     ) -> Result<()> {
         for (defect, request) in all {
-            ensure!(!self.grants(&request), "tokens were issued for {what} {}", defect.as_ref());
+            ensure!(!self.issues_tokens(&request), "tokens were issued for {what} {}", defect.as_ref());
         }
         Ok(())
     }
 
-    /// The answer of the introspection endpoint, if the token is active.
+    /// The introspection response, if the token is active.
     pub fn introspect(&self, ledger: &Ledger, by: App, token: &str) -> Option<Value> {
         let request = Request::from_app(self, ledger, by, "/introspect").with("token", token);
-        Some(json!(self.ask(Introspect::new(request.to_core(self))).ok()?)).filter(|answer| answer["active"] == true)
+        Some(json!(self.evaluate(Introspect::new(request.to_core(self))).ok()?))
+            .filter(|answer| answer["active"] == true)
     }
 
     pub(super) fn userinfo(&self, request: &Request) -> Option<Value> {
         let token = request.form["token"].clone();
         let question = match &request.proof {
-            Some(proof) => UserInfo::by_dpop(token, "POST", Some(DpopProof::new(proof.signed()))),
+            Some(proof) => UserInfo::by_dpop(token, "POST", Some(DpopProof::new(proof.to_signed()))),
             None => UserInfo::new(token),
         };
-        Some(match self.ask(question.with_certificate(request.certificate.clone())).ok()? {
+        Some(match self.evaluate(question.with_certificate(request.certificate.clone())).ok()? {
             UserInfoReply::Plain(claims) => claims,
-            UserInfoReply::Signed(token) => keys::claims_of(&token.sign()),
+            UserInfoReply::Signed(token) => keys::unverified_claims(&token.sign()),
         })
     }
 }

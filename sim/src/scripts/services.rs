@@ -4,8 +4,8 @@ use symbolon_core::admin::{EditClient, RemoveItem};
 use symbolon_core::oauth::IssueToken;
 
 use super::apps::{FILES, STOCK, collection};
-use super::grants::{GrantTerms, scopes_in};
-use super::keys::{HONEST_KEY, Jwt, claims_of, tamper};
+use super::grants::{GrantTerms, token_scopes};
+use super::keys::{HONEST_KEY, Jwt, tamper, unverified_claims};
 use super::request::Request;
 use super::*;
 
@@ -14,7 +14,9 @@ pub(super) const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 
 fn exchange_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Request {
-    Request::grant(probe, ledger, by, EXCHANGE).with("subject_token", token).with("subject_token_type", ACCESS_TOKEN)
+    Request::for_grant(probe, ledger, by, EXCHANGE)
+        .with("subject_token", token)
+        .with("subject_token_type", ACCESS_TOKEN)
 }
 
 /// A credential for this token, which counts as accepted if introspection reports the token as active.
@@ -25,7 +27,7 @@ fn token_credential(what: String, token: String) -> Credential {
 impl ScriptRunner {
     pub async fn service_token(&mut self) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
-        let valid = Request::grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
+        let valid = Request::for_grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
         if app.is_public() {
             return probe.expect_rejected("client_credentials", [("requested by a public client", valid)]);
         }
@@ -35,15 +37,15 @@ impl ScriptRunner {
         ];
         probe.expect_rejected("client_credentials", invalid)?;
         probe.expect_rejected("client_credentials", valid.invalid_auth_variants(&probe, app))?;
-        let token = self.tokens(&valid).await?.access_token;
-        ensure!(claims_of(&token)["scope"] == "read", "{app} received scopes other than those it requested");
+        let token = self.request_tokens(&valid).await?.access_token;
+        ensure!(unverified_claims(&token)["scope"] == "read", "{app} received scopes other than those it requested");
         ensure!(
-            probe.userinfo(&Request::userinfo(&probe, &self.ledger, app, &token)).is_none(),
+            probe.userinfo(&Request::for_userinfo(&probe, &self.ledger, app, &token)).is_none(),
             "userinfo accepts a service token issued to {app}"
         );
         let credential = token_credential(format!("a token issued to {app}"), token.clone());
         let credential = credential.ends_with([Dependency::Everything, Dependency::App(app)]);
-        let number = self.track(credential.until(self.now_s() + app.access_ttl_s()))?;
+        let number = self.track(credential.expires_at(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             self.revoke_token(&token, Dependency::Credential(number)).await
         } else {
@@ -55,32 +57,32 @@ impl ScriptRunner {
     /// with that scope meanwhile.
     async fn withdraw_permission(&mut self, request: &Request) -> Result<()> {
         let app = self.app;
-        let grant = self.grant().await?;
+        let grant = self.pick_grant().await?;
         let edit = |profile| EditClient { id: app.to_string(), profile };
-        match self.below(3) {
-            0 => drop(self.ask(edit(json!({ "scope": "write" }))).await?),
-            1 => drop(self.ask(edit(json!({ "grant_types": ["authorization_code"] }))).await?),
-            _ => self.ask(RemoveItem { kind: collection("scopes"), id: "read".into() }).await?,
+        match self.random_below(3) {
+            0 => drop(self.request(edit(json!({ "scope": "write" }))).await?),
+            1 => drop(self.request(edit(json!({ "grant_types": ["authorization_code"] }))).await?),
+            _ => self.request(RemoveItem { kind: collection("scopes"), id: "read".into() }).await?,
         }
         let probe = self.probe();
         for request in grant.map(|grant| grant.refresh_request(&probe, &self.ledger)).iter().chain([request]) {
-            let claims = probe.ask(IssueToken(request.to_core(&probe))).map(|issued| json!(issued.sign()));
+            let claims = probe.evaluate(IssueToken(request.to_core(&probe))).map(|issued| json!(issued.sign()));
             ensure!(
-                !claims.is_ok_and(|claims| scopes_in(&claims).contains("read")),
+                !claims.is_ok_and(|claims| token_scopes(&claims).contains("read")),
                 "{app} received a scope that it is no longer allowed to request"
             );
         }
-        self.put("scopes", "read", json!({ "description": "read" })).await?;
-        self.ask(edit(app.profile())).await.map(drop)
+        self.put_item("scopes", "read", json!({ "description": "read" })).await?;
+        self.request(edit(app.profile())).await.map(drop)
     }
 
     pub async fn exchange(&mut self) -> Result<()> {
-        let Some(grant) = self.grant().await?.filter(|_| self.app != App::Stock) else { return Ok(()) };
+        let Some(grant) = self.pick_grant().await?.filter(|_| self.app != App::Stock) else { return Ok(()) };
         let (who, app, probe, (number, token)) = (self.who, self.app, self.probe(), grant.access);
         if !self.is_valid(number) {
             return Ok(());
         }
-        let (first, tracked) = (claims_of(&token), token.clone());
+        let (first, tracked) = (unverified_claims(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
         let factors = grant.terms.browser.factors;
         let is_active = probe.introspect(&self.ledger, App::Orders, &token).is_some();
@@ -89,17 +91,18 @@ impl ScriptRunner {
             "introspection reports {who}'s token as active to a service that the user cannot access"
         );
         let exchange = Credential::new(format!("the exchange of {who}'s token for {app}"), move |probe, ledger| {
-            Ok(probe.grants(&exchange_request(probe, ledger, App::Orders, &tracked)))
+            Ok(probe.issues_tokens(&exchange_request(probe, ledger, App::Orders, &tracked)))
         });
         let bind = |credential: Credential| {
             let credential = credential.for_app(who, app, factors).ends_with([Dependency::Grant(grant.code)]);
-            credential.needs(Precondition::MayUse(who, App::Orders, factors)).needs(Precondition::MayUse(
+            credential.requires(Precondition::MayUse(who, App::Orders, factors)).requires(Precondition::MayUse(
                 who,
                 App::Stock,
                 factors,
             ))
         };
-        let exchange = self.track(bind(exchange).ends_with([Dependency::Credential(number)]).until(expires_s))?;
+        let exchange =
+            self.track(bind(exchange).ends_with([Dependency::Credential(number)]).expires_at(expires_s))?;
         if !self.is_valid(exchange) {
             return Ok(());
         }
@@ -121,14 +124,14 @@ impl ScriptRunner {
                 .then(|| ("with additional claims", valid.with("scope", "email"))),
         );
         probe.expect_rejected("a token exchange", invalid)?;
-        let next = self.tokens(&valid).await?.access_token;
-        let claims = claims_of(&next);
+        let next = self.request_tokens(&valid).await?.access_token;
+        let claims = unverified_claims(&next);
         ensure!(
             claims["sub"] == first["sub"] && claims["aud"] == STOCK,
             "a token exchange returns the wrong subject or audience"
         );
         ensure!(
-            scopes_in(&claims) == &scopes_in(&first) & &["read", "email"].into(),
+            token_scopes(&claims) == &token_scopes(&first) & &["read", "email"].into(),
             "a token exchange returns the wrong scopes"
         );
         let scopes = grant.terms.scopes.iter().copied().filter(|scope| *scope == "email").collect();
@@ -136,14 +139,14 @@ impl ScriptRunner {
         terms.check_access_claims(&self.ledger, &claims).context("the exchanged token")?;
         let credential =
             bind(token_credential(format!("{who}'s exchanged token"), next)).for_app(who, App::Orders, factors);
-        self.track(credential.until(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
+        self.track(credential.expires_at(expires_s.min(self.now_s() + App::Orders.access_ttl_s())))?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
     pub async fn external_token(&mut self) -> Result<()> {
         let issuer = "https://builds.example";
         let subjects = json!({ "main": App::Orders, "release/*": App::Orders });
-        self.put(
+        self.put_item(
             "trusted_issuers",
             "builds",
             json!({ "issuer": issuer, "jwks": HONEST_KEY.jwks(), "subjects": subjects }),
@@ -151,19 +154,29 @@ impl ScriptRunner {
         .await?;
         let probe = self.probe();
         let valid = Jwt::new(&probe, issuer, self.one_of(&["main", "release/1"]));
-        let request =
-            |by, jwt: &Jwt| Request::grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.signed());
-        let unknown =
-            ["main2", "pre-release/1", ""].map(|subject| ("with an unknown subject", valid.with("sub", subject)));
+        let request = |by, jwt: &Jwt| {
+            Request::for_grant(&probe, &self.ledger, by, JWT_BEARER).with("assertion", jwt.to_signed())
+        };
+        let unknown = ["main2", "pre-release/1", ""]
+            .map(|subject| ("with an unknown subject", valid.with_claim("sub", subject)));
         for (defect, jwt) in valid.invalid_variants(&probe).into_iter().chain(unknown) {
-            ensure!(!probe.grants(&request(App::Orders, &jwt)), "tokens were issued for an external token {defect}");
+            ensure!(
+                !probe.issues_tokens(&request(App::Orders, &jwt)),
+                "tokens were issued for an external token {defect}"
+            );
         }
-        ensure!(!probe.grants(&request(App::Stranger, &valid)), "an external token is accepted for another client");
-        let found = probe.introspect(&self.ledger, App::Auditor, &valid.signed());
+        ensure!(
+            !probe.issues_tokens(&request(App::Stranger, &valid)),
+            "an external token is accepted for another client"
+        );
+        let found = probe.introspect(&self.ledger, App::Auditor, &valid.to_signed());
         ensure!(found.is_none(), "an external token can be introspected, although that option is not enabled");
-        self.tokens(&request(App::Orders, &valid)).await?;
-        self.ask(RemoveItem { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
-        ensure!(!self.probe().grants(&request(App::Orders, &valid)), "an issuer that was removed is still trusted");
+        self.request_tokens(&request(App::Orders, &valid)).await?;
+        self.request(RemoveItem { kind: collection("trusted_issuers"), id: "builds".into() }).await?;
+        ensure!(
+            !self.probe().issues_tokens(&request(App::Orders, &valid)),
+            "an issuer that was removed is still trusted"
+        );
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use symbolon_core::request::{Question, Work};
 use zeroize::Zeroizing;
 
 use super::jobs;
-use super::keys::{claims_of, tamper};
+use super::keys::{tamper, unverified_claims};
 use super::request::Request;
 use super::*;
 
@@ -43,19 +43,19 @@ impl BrowserSession {
 
 impl Ledger {
     /// All cookies of a browser's session, the first one first.
-    pub(super) fn cookies_of(&self, browser: &BrowserSession) -> Vec<&BrowserSession> {
+    pub(super) fn session_cookies(&self, browser: &BrowserSession) -> Vec<&BrowserSession> {
         self.sessions.iter().filter(|other| other.session.sid == browser.session.sid).collect()
     }
 
     /// The ID tokens that apps got with any cookie of a browser's session.
     pub(super) fn id_tokens_of(&self, browser: &BrowserSession) -> Vec<(App, String)> {
-        self.cookies_of(browser).into_iter().flat_map(|cookie| cookie.id_tokens.clone()).collect()
+        self.session_cookies(browser).into_iter().flat_map(|cookie| cookie.id_tokens.clone()).collect()
     }
 
     /// Ends all cookies of a browser's session, and the codes and tokens that depend on them.
     pub(super) fn end_session(&mut self, browser: &BrowserSession, why: &'static str) {
-        let numbers: Vec<usize> = self.cookies_of(browser).iter().map(|cookie| cookie.number).collect();
-        numbers.into_iter().for_each(|number| self.end(Dependency::Credential(number), why));
+        let numbers: Vec<usize> = self.session_cookies(browser).iter().map(|cookie| cookie.number).collect();
+        numbers.into_iter().for_each(|number| self.revoke_dependents(Dependency::Credential(number), why));
     }
 }
 
@@ -63,9 +63,9 @@ impl Probe {
     /// The claims of the logout tokens that the node would send for a session.
     fn logout_tokens(&self, browser: &BrowserSession) -> Vec<Value> {
         let mut tokens = Vec::new();
-        self.ask_with(NotifyApps { sid: browser.session.sid }, &mut |work| {
+        self.evaluate_with(NotifyApps { sid: browser.session.sid }, &mut |work| {
             if let Work::Tell { text, .. } = &work {
-                tokens.push(claims_of(text));
+                tokens.push(unverified_claims(text));
             }
             jobs::work(work)
         });
@@ -86,7 +86,7 @@ impl ScriptRunner {
         }
         let username = if self.once_in(4) { format!("{who} ").to_uppercase() } else { self.name() };
         let password = self.account().password.clone().into();
-        let (logged_in, factors) = match self.ask(LogIn { username, password }).await? {
+        let (logged_in, factors) = match self.request(LogIn { username, password }).await? {
             FirstFactorResult::In(logged_in) => (Some(logged_in), 1),
             FirstFactorResult::Half(ticket) => (self.submit_second_factor(ticket.0).await?, 2),
         };
@@ -112,15 +112,15 @@ impl ScriptRunner {
             "{who} received another user's session"
         );
         ensure!(
-            self.probe().ask(OpenSession { cookie: tamper(&cookie).into() }).is_err(),
+            self.probe().evaluate(OpenSession { cookie: tamper(&cookie).into() }).is_err(),
             "a forged cookie is accepted"
         );
         let tracked = cookie.clone();
         let credential = Credential::new(format!("{who}'s session"), move |probe, _| {
-            Ok(probe.ask(OpenSession { cookie: tracked.clone() }).is_ok())
+            Ok(probe.evaluate(OpenSession { cookie: tracked.clone() }).is_ok())
         });
-        let credential = credential.for_user(who).needs(Precondition::MeetsPolicy(who, factors));
-        let number = self.track(credential.until(since_s + lifetime_s))?;
+        let credential = credential.for_user(who).requires(Precondition::MeetsPolicy(who, factors));
+        let number = self.track(credential.expires_at(since_s + lifetime_s))?;
         let browser =
             BrowserSession { number, who, cookie, session, since_s, lifetime_s, factors, id_tokens: Vec::new() };
         self.ledger.sessions.push(browser.clone());
@@ -130,7 +130,7 @@ impl ScriptRunner {
     /// The user's latest active session. A browser keeps only the latest cookie of its session.
     pub fn open_session(&self, who: ScriptUser) -> Option<BrowserSession> {
         let is_latest = |browser: &&BrowserSession| {
-            self.ledger.cookies_of(browser).iter().all(|other| other.number <= browser.number)
+            self.ledger.session_cookies(browser).iter().all(|other| other.number <= browser.number)
         };
         let mut open =
             self.ledger.sessions.iter().rev().filter(|browser| browser.who == who && self.is_valid(browser.number));
@@ -138,7 +138,7 @@ impl ScriptRunner {
     }
 
     /// Returns a signed-in browser, signing the user in first if necessary.
-    pub async fn browser(&mut self) -> Result<Option<BrowserSession>> {
+    pub async fn signed_in_browser(&mut self) -> Result<Option<BrowserSession>> {
         match self.open_session(self.who) {
             Some(browser) => Ok(Some(browser)),
             None => self.sign_in().await,
@@ -152,15 +152,15 @@ impl ScriptRunner {
         Q: Question<Answer = Result<T, E>>,
         E: Error + Send + Sync + 'static,
     {
-        let late = self.probe().later(6 * MINUTE_S);
-        ensure!(late.ask(change()).is_err(), "{} is still allowed six minutes after sign-in", Q::NAME);
-        let answer = self.ask(change()).await?;
+        let late = self.probe().advanced_by(6 * MINUTE_S);
+        ensure!(late.evaluate(change()).is_err(), "{} is still allowed six minutes after sign-in", Q::NAME);
+        let answer = self.request(change()).await?;
         let is_first_factor = Q::NAME == <symbolon_core::login::ConfirmAuthenticator as Question>::NAME
             && self.account().authenticator.is_none();
-        let end = if is_first_factor { Ledger::end_only } else { Ledger::end };
+        let end = if is_first_factor { Ledger::end_only } else { Ledger::revoke_dependents };
         end(&mut self.ledger, Dependency::Sessions(self.who), "the user changed their sign-in methods");
         ensure!(
-            self.probe().ask(change()).is_err(),
+            self.probe().evaluate(change()).is_err(),
             "{} is still allowed in a session that it should have ended",
             Q::NAME
         );
@@ -169,12 +169,12 @@ impl ScriptRunner {
 
     /// Continues the session of the browser that changed the account, which gets a new cookie.
     pub async fn continue_session(&mut self, browser: BrowserSession) -> Result<()> {
-        let logged_in = self.ask(ContinueSession { session: browser.session }).await?;
+        let logged_in = self.request(ContinueSession { session: browser.session }).await?;
         self.track_session(logged_in, browser.factors, browser.since_s).map(drop)
     }
 
     pub async fn sign_out(&mut self) -> Result<()> {
-        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         ensure!(
             self.probe().logout_tokens(&browser).is_empty(),
             "an app received a logout token for an active session"
@@ -183,15 +183,15 @@ impl ScriptRunner {
         if self.once_in(3) {
             self.replica.request(ListSession { session: browser.session.clone(), browser: 0, address: None }).await?;
             let by_other = EndListedSession { user: self.who.other().to_string(), sid };
-            ensure!(self.probe().ask(by_other).is_err(), "a user can end another user's session");
-            self.ask(EndListedSession { user: self.name(), sid }).await?;
+            ensure!(self.probe().evaluate(by_other).is_err(), "a user can end another user's session");
+            self.request(EndListedSession { user: self.name(), sid }).await?;
         } else {
             let expires = self.once_in(2).then_some(expires);
             // Simulates a double click, after which the user sees only the second response.
             if self.once_in(2) {
                 self.replica.spawn_request(EndSession { sid, expires });
             }
-            self.ask(EndSession { sid, expires }).await?;
+            self.request(EndSession { sid, expires }).await?;
         }
         self.ledger.end_session(&browser, "the user signed out");
         self.expect_logout_tokens(&browser).await
@@ -200,7 +200,7 @@ impl ScriptRunner {
     /// Over HTTP the node must send the logout tokens by itself. A bare replica must be ready to send them.
     pub async fn expect_logout_tokens(&self, browser: &BrowserSession) -> Result<()> {
         for (app, id_token) in &self.ledger.id_tokens_of(browser) {
-            let known = claims_of(id_token);
+            let known = unverified_claims(id_token);
             let fits = |token: &Value| ["iss", "aud", "sub", "sid"].iter().all(|name| token[name] == known[name]);
             let is_notified = match self.replica.http() {
                 Some(node) => node.sends_logout_token(fits).await,
@@ -219,17 +219,17 @@ impl ScriptRunner {
         let id_tokens = self.ledger.id_tokens_of(&browser);
         let Some((app, id_token)) = id_tokens.last() else { return Ok(()) };
         let back = "post_logout_redirect_uri";
-        let request = Request::default().with("id_token_hint", id_token).with(back, app.address("bye"));
+        let request = Request::default().with("id_token_hint", id_token).with(back, app.url("bye"));
         let probe = self.probe();
         let leave = |request: &Request, browser: Option<&BrowserSession>| {
-            probe.ask(SignOut { query: request.query(), cookie: browser.map(|browser| browser.cookie.clone()) })
+            probe.evaluate(SignOut { query: request.query(), cookie: browser.map(|browser| browser.cookie.clone()) })
         };
         let answer = leave(&request, Some(&browser));
         ensure!(matches!(answer, LogoutOutcome::AtOnce(Some(_), Some(_))), "{app} cannot sign its user out");
         let invalid = [
             ("without an ID token", request.without("id_token_hint").with("client_id", app)),
             ("with a forged ID token", request.with("id_token_hint", tamper(id_token))),
-            ("with an unregistered redirect URI", request.with(back, app.address("bye/more"))),
+            ("with an unregistered redirect URI", request.with(back, app.url("bye/more"))),
         ];
         for (defect, request) in invalid {
             let is_asked = matches!(leave(&request, Some(&browser)), LogoutOutcome::Ask(_));
@@ -245,15 +245,15 @@ impl ScriptRunner {
 
     pub async fn end_sessions(&mut self) -> Result<()> {
         let browser = self.open_session(self.who);
-        self.ask(EndSessions { user: self.name() }).await?;
-        self.ledger.end(Dependency::Sessions(self.who), "the user was signed out everywhere");
+        self.request(EndSessions { user: self.name() }).await?;
+        self.ledger.revoke_dependents(Dependency::Sessions(self.who), "the user was signed out everywhere");
         let Some(browser) = browser else { return Ok(()) };
         self.expect_logout_tokens(&browser).await
     }
 
     pub async fn end_everything(&mut self) -> Result<()> {
-        self.ask(RevokeEverything).await?;
-        self.ledger.end(Dependency::Everything, "all sessions and tokens were revoked");
+        self.request(RevokeEverything).await?;
+        self.ledger.revoke_dependents(Dependency::Everything, "all sessions and tokens were revoked");
         Ok(())
     }
 }

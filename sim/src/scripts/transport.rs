@@ -24,8 +24,8 @@ pub enum Transport {
 }
 
 impl Transport {
-    pub fn over_http(gateway: Gateway, node: usize, browsers: Rc<RefCell<Browsers>>, errand: &Errand) -> Transport {
-        Transport::Http(HttpNode::new(gateway, node, browsers, errand.variant))
+    pub fn over_http(gateway: Gateway, node: usize, browsers: Rc<RefCell<Browsers>>, script: &Errand) -> Transport {
+        Transport::Http(HttpNode::new(gateway, node, browsers, script.variant))
     }
 
     pub(super) fn http(&self) -> Option<&HttpNode> {
@@ -35,34 +35,34 @@ impl Transport {
         }
     }
 
-    /// Sends the request that corresponds to a question, and waits for the answer.
-    pub(super) async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+    /// Sends a core request over this transport, and waits for the response.
+    pub(super) async fn request<Q: Question>(&self, request: Q) -> Result<Q::Answer> {
         match self {
-            Transport::Core(asker) => asker.request(question).await,
-            Transport::Http(node) => node.request(question).await,
+            Transport::Core(asker) => asker.request(request).await,
+            Transport::Http(node) => node.request(request).await,
         }
     }
 
     /// Sends a request together with the next one, and ignores its answer.
-    pub(super) fn spawn_request(&self, question: impl Question) {
+    pub(super) fn spawn_request(&self, request: impl Question) {
         match self {
-            Transport::Core(asker) => asker.spawn_request(question),
-            Transport::Http(node) => node.spawn_request(question),
+            Transport::Core(asker) => asker.spawn_request(request),
+            Transport::Http(node) => node.spawn_request(request),
         }
     }
 
     /// Sends a request to another node, concurrently with the next request to this node, and ignores its answer.
-    pub(super) fn spawn_at_peer(&self, question: impl Question) {
+    pub(super) fn spawn_at_peer(&self, request: impl Question) {
         match self {
-            Transport::Core(asker) => asker.spawn_at_peer(question),
-            Transport::Http(node) => node.spawn_at_peer(question),
+            Transport::Core(asker) => asker.spawn_at_peer(request),
+            Transport::Http(node) => node.spawn_at_peer(request),
         }
     }
 
     pub(super) fn has_peer(&self) -> bool {
         match self {
             Transport::Core(asker) => asker.has_peer(),
-            Transport::Http(node) => node.gateway.nodes() > 1,
+            Transport::Http(node) => node.gateway.node_count() > 1,
         }
     }
 
@@ -105,7 +105,7 @@ impl Transport {
     }
 }
 
-/// Requests whose questions hide their contents, so that no HTTP request can be derived from them.
+/// Core requests with private contents, from which no HTTP request can be derived.
 impl ScriptRunner {
     /// The HTTP interface for an app's request. Turmoil mode has no TLS, so a request with a client certificate goes
     /// to the node's driver instead.
@@ -113,10 +113,10 @@ impl ScriptRunner {
         self.replica.http().filter(|_| request.certificate.is_none())
     }
 
-    pub async fn tokens(&self, request: &Request) -> Result<TokenReply> {
+    pub async fn request_tokens(&self, request: &Request) -> Result<TokenReply> {
         match self.http_for(request) {
-            Some(node) => node.tokens(request).await,
-            None => Ok(self.ask(IssueToken(request.to_core(&self.probe()))).await?.sign()),
+            Some(node) => node.request_tokens(request).await,
+            None => Ok(self.request(IssueToken(request.to_core(&self.probe()))).await?.sign()),
         }
     }
 
@@ -145,10 +145,10 @@ impl ScriptRunner {
     pub async fn begin_device(&self, request: &Request) -> Result<(String, String)> {
         if let Some(node) = self.http_for(request) {
             let begun = node.post_as_app("/device_authorization", request).await?.json()?;
-            return Ok((http::text_in(&begun, "device_code")?, http::text_in(&begun, "user_code")?));
+            return Ok((http::string_field(&begun, "device_code")?, http::string_field(&begun, "user_code")?));
         }
         let presentation = request.to_core(&self.probe());
-        let begun = self.ask(AuthorizeDevice { presentation, address: devices::ADDRESS.into() }).await?;
+        let begun = self.request(AuthorizeDevice { presentation, address: devices::ADDRESS.into() }).await?;
         Ok((begun.device_code, begun.user_code))
     }
 
@@ -165,7 +165,7 @@ impl ScriptRunner {
     pub async fn register_app(&self, document: &Value, permit: String) -> Result<Value> {
         match self.replica.http() {
             Some(node) => node.register(document, &permit).await,
-            None => self.ask(Register::new(document.clone(), Some(permit))).await,
+            None => self.request(Register::new(document.clone(), Some(permit))).await,
         }
     }
 }

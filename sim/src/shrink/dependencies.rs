@@ -1,6 +1,5 @@
-//! Finds the acts on which a failed expectation or step depends, so that shrinking keeps them. An expectation that a
-//! token is inactive also fails in a plan that never revokes the token, but for another reason. Nothing here runs a
-//! plan.
+//! Finds the earlier steps on which a failed expectation or step depends, so that shrinking keeps them. For example,
+//! an expectation that a token is inactive also fails if the revocation is removed, but for a different reason.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +7,7 @@ use symbolon_engine::Failure;
 
 use crate::plan::action::{StepAction, Wait};
 use crate::plan::{
-    Act, Expect, FaultProfile, NodeSelector, Plan, PlanItem, SessionLiveness, Span, Step, TokenActivity,
+    Expect, FaultProfile, NodeSelector, Plan, PlanEntry, PlanItem, SessionLiveness, Span, Step, TokenActivity,
 };
 use crate::runner::actions::NameRef;
 
@@ -35,16 +34,16 @@ fn failed_act(plan: &Plan, failure: &Failure) -> Option<usize> {
 pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bool {
     let Some(index) = failed_act(original, failure) else { return true };
     let (earlier, failed) = (&original.acts[..index], &original.acts[index]);
-    let is_kept = |act: &Act| smaller.acts.iter().any(|kept| kept.line == act.line);
-    let is_unrepaired = |(at, repair): (usize, &Act)| {
-        !is_kept(repair) && earlier[..at].iter().any(|fault| is_kept(fault) && repairs(original, repair, fault))
+    let is_kept = |act: &PlanEntry| smaller.acts.iter().any(|kept| kept.line == act.line);
+    let is_unrepaired = |(at, repair): (usize, &PlanEntry)| {
+        !is_kept(repair) && earlier[..at].iter().any(|fault| is_kept(fault) && ends_fault(original, repair, fault))
     };
     let may_expire = matches!(&failed.what, PlanItem::Expect(expect) if expect.token.is_some());
     // A lenient plan would keep a required step but skip it.
     smaller.forgiving == original.forgiving
         && (!may_expire || smaller.tokens == original.tokens)
         && is_kept(failed)
-        && required(original, earlier, failed).into_iter().all(is_kept)
+        && find_dependencies(original, earlier, failed).into_iter().all(is_kept)
         && !earlier.iter().enumerate().any(is_unrepaired)
 }
 
@@ -62,20 +61,21 @@ pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
 
 /// The earlier acts that decide the outcome of the failed one: the steps that create or change its objects, and the
 /// waiting time after the last of them.
-fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
+fn find_dependencies<'a>(plan: &Plan, earlier: &'a [PlanEntry], failed: &PlanEntry) -> Vec<&'a PlanEntry> {
     let mut objects = match &failed.what {
-        PlanItem::Step(step) => named_by(&step.verb),
-        PlanItem::Expect(expect) => expected(expect),
+        PlanItem::Step(step) => referenced_objects(&step.verb),
+        PlanItem::Expect(expect) => expected_objects(expect),
     };
     // A token depends on its client, and a session on its user.
-    for step in earlier.iter().rev().filter_map(step_of) {
-        if !made_by(&step.verb).is_disjoint(&objects) {
-            objects.extend(named_by(&step.verb));
+    for step in earlier.iter().rev().filter_map(as_step) {
+        if !created_objects(&step.verb).is_disjoint(&objects) {
+            objects.extend(referenced_objects(&step.verb));
         }
     }
-    let decides = |act: &Act| {
-        step_of(act).is_some_and(|step| {
-            changes(step, &objects) || matches!(&failed.what, PlanItem::Expect(expect) if causes(plan, step, expect))
+    let decides = |act: &PlanEntry| {
+        as_step(act).is_some_and(|step| {
+            changes_objects(step, &objects)
+                || matches!(&failed.what, PlanItem::Expect(expect) if may_cause_indirectly(plan, step, expect))
         })
     };
     let Some(last) = earlier.iter().rposition(decides) else { return Vec::new() };
@@ -88,49 +88,49 @@ fn required<'a>(plan: &Plan, earlier: &'a [Act], failed: &Act) -> Vec<&'a Act> {
 
 /// Whether a step creates or changes one of these objects. A step that uses one only to create something else, such as
 /// another token of the same client, does not.
-fn changes(step: &Step, objects: &Objects) -> bool {
-    let made = made_by(&step.verb);
-    let targets = if made.is_empty() { named_by(&step.verb) } else { made };
+fn changes_objects(step: &Step, objects: &Objects) -> bool {
+    let created = created_objects(&step.verb);
+    let targets = if created.is_empty() { referenced_objects(&step.verb) } else { created };
     !step.refused
         && !matches!(step.verb, StepAction::Introspect(_) | StepAction::OpenLink(_))
         && !targets.is_disjoint(objects)
 }
 
 /// Whether a step can bring about what is expected without naming any of its objects.
-fn causes(plan: &Plan, step: &Step, expect: &Expect) -> bool {
+fn may_cause_indirectly(plan: &Plan, step: &Step, expect: &Expect) -> bool {
     let ends = expect.token.as_ref().is_some_and(|token| token.is == TokenActivity::Inactive)
         || expect.session.as_ref().is_some_and(|session| session.is == SessionLiveness::Dead);
     let ends_all =
         matches!(step.verb, StepAction::EndEverything(_) | StepAction::WithdrawKey(_) | StepAction::Expel(_));
-    let disables =
-        matches!(step.verb, StepAction::Expel(_)) || step.verb.is_fault() && overlap(plan, &step.on, &expect.on);
+    let disables = matches!(step.verb, StepAction::Expel(_))
+        || step.verb.is_fault() && nodes_overlap(plan, &step.on, &expect.on);
     ends && ends_all || expect.ready == Some(false) && disables
 }
 
 /// Whether one act ends the fault that another one began.
-fn repairs(plan: &Plan, repair: &Act, fault: &Act) -> bool {
-    let (Some(repair), Some(fault)) = (step_of(repair), step_of(fault)) else { return false };
+fn ends_fault(plan: &Plan, repair: &PlanEntry, fault: &PlanEntry) -> bool {
+    let (Some(repair), Some(fault)) = (as_step(repair), as_step(fault)) else { return false };
     match (&repair.verb, &fault.verb) {
         (StepAction::Heal(_), StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_)) => true,
         (StepAction::Restart(_), StepAction::Kill(_) | StepAction::Stop(_))
-        | (StepAction::Resume(_), StepAction::Pause(_)) => overlap(plan, &repair.on, &fault.on),
+        | (StepAction::Resume(_), StepAction::Pause(_)) => nodes_overlap(plan, &repair.on, &fault.on),
         _ => false,
     }
 }
 
-fn overlap(plan: &Plan, one: &NodeSelector, other: &NodeSelector) -> bool {
+fn nodes_overlap(plan: &Plan, one: &NodeSelector, other: &NodeSelector) -> bool {
     let [one, other] = [one, other].map(|on| on.resolve(&plan.nodes).unwrap_or_default());
     one.iter().any(|node| other.contains(node))
 }
 
-fn step_of(act: &Act) -> Option<&Step> {
+fn as_step(act: &PlanEntry) -> Option<&Step> {
     match &act.what {
         PlanItem::Step(step) => Some(step),
         PlanItem::Expect(_) => None,
     }
 }
 
-fn expected(expect: &Expect) -> Objects {
+fn expected_objects(expect: &Expect) -> Objects {
     let objects = [
         expect.client.as_ref().map(|client| ("client", &client.id)),
         expect.scope.as_ref().map(|scope| ("scope", &scope.id)),
@@ -140,13 +140,13 @@ fn expected(expect: &Expect) -> Objects {
     objects.into_iter().flatten().map(|(kind, name)| format!("{kind} {name}")).collect()
 }
 
-fn made_by(verb: &StepAction) -> Objects {
-    let made = |name| if let NameRef::Makes(kind, name) = name { Some(format!("{kind} {name}")) } else { None };
-    verb.describe().action().names.into_iter().filter_map(made).collect()
+fn created_objects(action: &StepAction) -> Objects {
+    let created = |name| if let NameRef::Makes(kind, name) = name { Some(format!("{kind} {name}")) } else { None };
+    action.describe().action().names.into_iter().filter_map(created).collect()
 }
 
 /// The objects that a step creates, needs or mentions. Users and scopes appear only in its title.
-fn named_by(verb: &StepAction) -> Objects {
+fn referenced_objects(verb: &StepAction) -> Objects {
     let action = verb.describe().action();
     let title = action.title.replace("scopes/", "scope ");
     let words: Vec<&str> = title.split([' ', ':', ',']).collect();
@@ -161,12 +161,12 @@ fn named_by(verb: &StepAction) -> Objects {
 
 /// Two variants of the plan without faults, which end at the failed act: one with the same deadline, and one with a
 /// later deadline. Empty if the failure is not that of an act.
-pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
+pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let Some(index) = failed_act(plan, failure) else { return Vec::new() };
     // Acts before the first fault stay as they are. Replacing their deadlines by waits would hide a race.
-    let is_fault = |act: &Act| step_of(act).is_some_and(|step| step.verb.is_fault());
+    let is_fault = |act: &PlanEntry| as_step(act).is_some_and(|step| step.verb.is_fault());
     let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
-    let mut acts: Vec<Act> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
+    let mut acts: Vec<PlanEntry> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
     acts.push(plan.acts[index].clone());
     let (weather, until) = (FaultProfile::default(), Span::default());
     let mut calm = Plan { acts, weather, until, heals: Vec::new(), ..plan.clone() };
@@ -174,23 +174,23 @@ pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let mut later = calm.clone();
     match later.acts.last_mut().map(|act| &mut act.what) {
         Some(PlanItem::Expect(expect)) => {
-            expect.within = Some(Span::of_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS))
+            expect.within = Some(Span::from_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS))
         }
-        _ => later.acts.insert(later.acts.len() - 1, wait(Span::of_ms(EXTRA_MS))),
+        _ => later.acts.insert(later.acts.len() - 1, wait_step(Span::from_ms(EXTRA_MS))),
     }
     vec![calm, later]
 }
 
 /// An act as it appears in a plan without faults. Expectations and refusals may depend on a fault, so only the time
 /// that they may take remains.
-fn without_faults(act: &Act) -> Option<Act> {
+fn without_faults(act: &PlanEntry) -> Option<PlanEntry> {
     match &act.what {
         PlanItem::Step(step) => (!step.verb.is_fault() && !step.refused).then(|| act.clone()),
-        PlanItem::Expect(expect) => expect.within.map(wait),
+        PlanItem::Expect(expect) => expect.within.map(wait_step),
     }
 }
 
-fn wait(span: Span) -> Act {
+fn wait_step(span: Span) -> PlanEntry {
     let step = Step { at: None, on: NodeSelector::default(), refused: false, verb: Wait { span }.into() };
-    Act { line: 0, scene: None, what: PlanItem::Step(step) }
+    PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
 }

@@ -9,7 +9,7 @@ use symbolon_engine::{Failure, RunMode};
 
 use crate::modes::{core_mode, turmoil_mode};
 use crate::plan::action::StepAction;
-use crate::plan::patterns::{Origin, is_pattern, unmatched};
+use crate::plan::patterns::{PlanOrigin, is_pattern, unmatched_name};
 use crate::plan::{FaultProfile, GossipSettings, NodeSelector, Plan, PlanItem, Span, TokenSettings};
 
 impl symbolon_engine::Plan for Plan {
@@ -26,11 +26,11 @@ impl symbolon_engine::Plan for Plan {
     }
 
     fn size(&self) -> String {
-        summary::size(self)
+        summary::describe_size(self)
     }
 
     fn weather(&self) -> Vec<String> {
-        summary::conditions(self)
+        summary::describe_conditions(self)
     }
 
     fn nodes(&self) -> &[String] {
@@ -80,7 +80,7 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.tokens = TokenSettings::default(),
             |plan| {
                 let last = plan.steps().filter_map(|step| step.at).max().unwrap_or_default();
-                plan.until = Span::of_ms(last.ms() + 1);
+                plan.until = Span::from_ms(last.ms() + 1);
             },
         ]
     }
@@ -111,9 +111,9 @@ impl symbolon_engine::Plan for Plan {
         self.acts.retain(|act| match &act.what {
             PlanItem::Step(step) => {
                 let is_empty = matches!(&step.verb, StepAction::Partition(partition) if partition.groups.is_empty());
-                !is_empty && !step.on.names(&name) && !step.verb.nodes().contains(&name.as_str())
+                !is_empty && !step.on.names_node(&name) && !step.verb.nodes().contains(&name.as_str())
             }
-            PlanItem::Expect(expect) => !expect.on.names(&name),
+            PlanItem::Expect(expect) => !expect.on.names_node(&name),
         });
     }
 
@@ -127,7 +127,7 @@ impl symbolon_engine::Plan for Plan {
     }
 
     fn controls(&self, failure: &Failure) -> Vec<Plan> {
-        dependencies::controls(self, failure)
+        dependencies::control_plans(self, failure)
     }
 }
 
@@ -137,10 +137,10 @@ impl Plan {
         if !self.patterns {
             return;
         }
-        let Origin { is_turmoil, planted } = self.origin;
+        let PlanOrigin { is_turmoil, planted } = self.origin;
         let verdict = match is_turmoil {
             true => turmoil_mode::play(self, planted, RunMode::Plain).verdict,
-            false => core_mode::play(self, planted, RunMode::Plain).0,
+            false => core_mode::run_plan(self, planted, RunMode::Plain).0,
         };
         self.acts.clone_from(&verdict.plan.acts);
         self.patterns = false;
@@ -148,7 +148,7 @@ impl Plan {
         for act in &mut self.acts {
             let PlanItem::Step(step) = &mut act.what else { continue };
             for (_, name) in step.verb.targets_mut().into_iter().filter(|(_, name)| is_pattern(name)) {
-                *name = unmatched(name);
+                *name = unmatched_name(name);
             }
         }
     }

@@ -3,7 +3,7 @@
 use crate::plan::{LinkSetting, Plan};
 
 /// How many nodes a plan has, and until when faults may last.
-pub fn size(plan: &Plan) -> String {
+pub fn describe_size(plan: &Plan) -> String {
     let nodes = plan.nodes.len();
     let plural = if nodes == 1 { "" } else { "s" };
     let until = if plan.until.ms() == 0 { String::new() } else { format!(", faults until {}", plan.until) };
@@ -12,7 +12,7 @@ pub fn size(plan: &Plan) -> String {
 
 /// Describes the conditions of a plan, with one line each for network and disks, wrong clocks, nodes that stay cut off,
 /// and the replica link.
-pub fn conditions(plan: &Plan) -> Vec<String> {
+pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
     let clocks: Vec<String> =
         plan.clocks.iter().map(|(node, clock)| format!("{node} {} {:+} ppm", clock.offset, clock.ppm)).collect();

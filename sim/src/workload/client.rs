@@ -1,4 +1,5 @@
-//! An operation's connection to its node, its random choices, and the credentials that it can use.
+//! The client through which a workload operation sends requests to its node, makes random choices, and selects
+//! credentials.
 
 use std::cell::Cell;
 use std::fmt;
@@ -19,11 +20,11 @@ use symbolon_core::testkit::ISSUER;
 use symbolon_core::time::Now;
 
 use super::credential::{Condition, Credential, CredentialType};
-use super::model::{Reason, Verdict};
+use super::model::{RejectionCause, Verdict};
 use super::{APPS, CALLERS, USERS, Workload};
 use crate::client::http::HttpRequest;
 use crate::client::{Gateway, ReplicaClient};
-use crate::environment::crypto::{SeededRandom, crypto};
+use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 use crate::plan::action::Perform;
 use crate::scripts::caller::Probe;
@@ -75,14 +76,14 @@ pub(super) struct Client {
 }
 
 /// An error of the core, which the node would turn into a refusal or a 503.
-pub(super) trait Fault {
-    fn stop(&self) -> OperationError;
+pub(super) trait ToOperationError {
+    fn to_operation_error(&self) -> OperationError;
 }
 
 macro_rules! faults {
     ($format:literal, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
-        impl Fault for $fault {
-            fn stop(&self) -> OperationError {
+        impl ToOperationError for $fault {
+            fn to_operation_error(&self) -> OperationError {
                 let text = format!($format, self);
                 if matches!(self, $unavailable $(if $guard)?) { OperationError::Unavailable(text) } else { OperationError::Refused(text) }
             }
@@ -146,7 +147,7 @@ impl Client {
     pub fn new(workload: Workload, connection: Connection, node: usize, step: &Perform) -> Client {
         let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
         let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
-        let (title, rng) = (step.title(), Cell::new(KeyedRng::of(step.variant, 0)));
+        let (title, rng) = (step.title(), Cell::new(KeyedRng::new(step.variant, 0)));
         Client {
             workload,
             node,
@@ -162,9 +163,10 @@ impl Client {
     }
 
     /// A client whose requests are decided on this view, and change nothing.
-    pub fn probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
-        let connection = Connection::Probe(Probe::new(view, now, crypto(Arc::new(SeededRandom::new(now.tick.0)))));
-        let (title, rng) = (String::new(), Cell::new(KeyedRng::of(now.tick.0, 0)));
+    pub fn for_probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
+        let connection =
+            Connection::Probe(Probe::new(view, now, fake_crypto(Arc::new(SeededRandom::new(now.tick.0)))));
+        let (title, rng) = (String::new(), Cell::new(KeyedRng::new(now.tick.0, 0)));
         Client {
             workload,
             node,
@@ -213,23 +215,26 @@ impl Client {
         if let Connection::Probe(probe) = &self.connection {
             return probe.clone();
         }
-        let source = Arc::new(SeededRandom::new(self.serial()));
-        Probe::new(self.workload.model().view(self.node), self.now(), crypto(source))
+        let source = Arc::new(SeededRandom::new(self.next_serial()));
+        Probe::new(self.workload.model().view(self.node), self.now(), fake_crypto(source))
     }
 
     /// Sends a request to the core; in turmoil mode, through the node's driver.
-    pub async fn ask<Q: Question>(&self, question: Q) -> Outcome<Q::Answer> {
+    pub async fn execute<Q: Question>(&self, request: Q) -> Outcome<Q::Answer> {
         let answer = match &self.connection {
-            Connection::Core(asker) => asker.request(question).await,
-            Connection::Http(gateway) => gateway.ask_driver(self.node, question).await,
-            Connection::Probe(probe) => Ok(probe.ask(question)),
+            Connection::Core(asker) => asker.request(request).await,
+            Connection::Http(gateway) => gateway.call_driver(self.node, request).await,
+            Connection::Probe(probe) => Ok(probe.evaluate(request)),
         };
         answer.map_err(|error| OperationError::Unavailable(error.to_string()))
     }
 
-    /// Like [`Client::ask`], for a request that can be refused.
-    pub async fn decide<T, E: Fault>(&self, question: impl Question<Answer = Result<T, E>>) -> Outcome<T> {
-        self.ask(question).await?.map_err(|fault| fault.stop())
+    /// Like [`Client::execute`], for a request that can be refused.
+    pub async fn try_execute<T, E: ToOperationError>(
+        &self,
+        request: impl Question<Answer = Result<T, E>>,
+    ) -> Outcome<T> {
+        self.execute(request).await?.map_err(|fault| fault.to_operation_error())
     }
 
     /// Sends an HTTP request, and checks the headers of the response. A status of 400 or above is an error.
@@ -251,27 +256,27 @@ impl Client {
             ..400 => Ok(page),
             // The sign-in pages show a lockout as an error in their form.
             400 if page.text.contains("Too many") => Err(OperationError::Inconclusive("too many attempts".into())),
-            429 | 502 => Err(OperationError::Inconclusive(page.outline())),
-            503 => Err(OperationError::Unavailable(page.outline())),
-            _ => Err(OperationError::Refused(page.outline())),
+            429 | 502 => Err(OperationError::Inconclusive(page.redacted_summary())),
+            503 => Err(OperationError::Unavailable(page.redacted_summary())),
+            _ => Err(OperationError::Refused(page.redacted_summary())),
         }
     }
 
-    pub fn below(&self, end: usize) -> usize {
+    pub fn random_below(&self, end: usize) -> usize {
         self.rng.set(self.rng.get().at(1));
         self.rng.get().below(end as u64) as usize
     }
 
-    pub fn once_in(&self, times: usize) -> bool {
-        self.below(times) == 0
+    pub fn one_in(&self, times: usize) -> bool {
+        self.random_below(times) == 0
     }
 
-    pub fn one_of<T: Clone>(&self, all: &[T]) -> T {
-        all[self.below(all.len())].clone()
+    pub fn choose<T: Clone>(&self, all: &[T]) -> T {
+        all[self.random_below(all.len())].clone()
     }
 
     /// A number that is unique within the run.
-    pub fn serial(&self) -> u64 {
+    pub fn next_serial(&self) -> u64 {
         let mut model = self.workload.model();
         model.serial += 1;
         model.serial
@@ -285,36 +290,36 @@ impl Client {
 
     /// Any matching credential: a valid one, one from the latest revocation, or an arbitrary one. The choice is stable
     /// when shrinking removes other candidates.
-    pub fn any(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
-        let (rng, model) = (KeyedRng::of(self.below(1 << 30) as u64, 0), self.workload.model());
+    pub fn pick_credential(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
+        let (rng, model) = (KeyedRng::new(self.random_below(1 << 30) as u64, 0), self.workload.model());
         let at = model.knowledge_at(self.node, self.now());
-        let priority = |credential: &Credential| match (rng.below(5), model.verdict(credential, &at)) {
+        let priority = |credential: &Credential| match (rng.below(5), model.expected_verdict(credential, &at)) {
             (0 | 1, Verdict::MustAccept) => 1,
-            (2 | 3, Verdict::MustReject(Reason::RevokedBy(event))) => 1 + event,
+            (2 | 3, Verdict::MustReject(RejectionCause::RevokedBy(event))) => 1 + event,
             _ => 0,
         };
-        let rank = |it: &&Arc<Credential>| (priority(it), rng.at(it.rank).word());
+        let rank = |it: &&Arc<Credential>| (priority(it), rng.at(it.rank).to_u64());
         let found = model.credentials.iter().filter(|credential| matches(credential)).max_by_key(rank);
         found.cloned().ok_or_else(|| OperationError::Skipped("no such credential".to_owned()))
     }
 
-    pub fn any_of(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
-        self.any(|credential| credential.of.name == of.name)
+    pub fn pick_of_type(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
+        self.pick_credential(|credential| credential.of.name == of.name)
     }
 
     /// A user's latest unspent credential of one type that this node may accept.
-    pub fn usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
+    pub fn latest_usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
         let model = self.workload.model();
         let at = model.knowledge_at(self.node, self.now());
         let mut own = model.credentials.iter().filter(|it| it.of.name == of.name && it.user == user);
         let found = own.rfind(|it| {
-            !model.spent.contains(&it.number) && !matches!(model.verdict(it, &at), Verdict::MustReject(_))
+            !model.spent.contains(&it.number) && !matches!(model.expected_verdict(it, &at), Verdict::MustReject(_))
         });
         found.cloned().ok_or_else(|| OperationError::Skipped(format!("{user} has no valid {}", of.name)))
     }
 
-    /// Keeps [`Client::usable`] from returning a credential again.
-    pub fn spend(&self, credential: &Credential) {
+    /// Keeps [`Client::latest_usable`] from returning a credential again.
+    pub fn mark_spent(&self, credential: &Credential) {
         self.workload.model().spent.insert(credential.number);
     }
 }

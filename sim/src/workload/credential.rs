@@ -13,7 +13,7 @@ pub(super) const UNLIMITED_S: u64 = u32::MAX as u64;
 
 /// A named set of credentials that one event revokes together, such as the sessions of a user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Scope(pub String);
+pub(super) struct RevocationScope(pub String);
 
 /// A statement about the replicated state. On a given node it is true, false or unknown.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ pub(super) struct Credential {
     /// Empty unless the credential is for one app.
     pub app: &'static str,
     pub secret: String,
-    pub scopes: Vec<Scope>,
+    pub scopes: Vec<RevocationScope>,
     pub condition: Condition,
     /// Whether it is a token without grants, or such a token or the help desk has seen or chosen it.
     pub is_limited: bool,
@@ -81,7 +81,7 @@ impl CredentialType {
         CredentialType { is_probe_only: true, ..self }
     }
 
-    pub fn of(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
+    pub fn issued_to(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
         Credential {
             of: self,
             user,
@@ -102,26 +102,26 @@ impl CredentialType {
 }
 
 impl Credential {
-    pub fn ends_with(mut self, scopes: impl IntoIterator<Item = Scope>) -> Credential {
+    pub fn ends_with(mut self, scopes: impl IntoIterator<Item = RevocationScope>) -> Credential {
         self.scopes.extend(scopes);
         self
     }
 
     /// Suspends the credential while the condition is false.
-    pub fn needs(self, condition: Condition) -> Credential {
+    pub fn requires(self, condition: Condition) -> Credential {
         Credential { condition: self.condition & condition, ..self }
     }
 
-    pub fn lasts(self, lifetime_s: u64) -> Credential {
-        self.lasts_between(lifetime_s..lifetime_s)
+    pub fn with_lifetime(self, lifetime_s: u64) -> Credential {
+        self.with_lifetime_range(lifetime_s..lifetime_s)
     }
 
-    pub fn lasts_between(self, lifetime_s: Range<u64>) -> Credential {
+    pub fn with_lifetime_range(self, lifetime_s: Range<u64>) -> Credential {
         Credential { lifetime_s, ..self }
     }
 
     /// Attaches anything else that its owner keeps, such as its ID.
-    pub fn with(self, details: impl Any + Send + Sync) -> Credential {
+    pub fn with_details(self, details: impl Any + Send + Sync) -> Credential {
         Credential { details: Arc::new(details), ..self }
     }
 
@@ -130,8 +130,8 @@ impl Credential {
     }
 
     /// The scope of this credential, and of those that end with it.
-    pub fn scope(&self) -> Scope {
-        Scope(format!("credential {}", self.number))
+    pub fn scope(&self) -> RevocationScope {
+        RevocationScope(format!("credential {}", self.number))
     }
 
     pub fn title(&self) -> String {
@@ -151,7 +151,7 @@ impl Condition {
     }
 
     /// The condition that this one has the given value.
-    pub fn is(self, value: bool) -> Condition {
+    pub fn equals(self, value: bool) -> Condition {
         if value { self } else { !self }
     }
 }

@@ -1,12 +1,13 @@
-//! The value that a field must have on a node, given the edits that the node has received.
+//! Models concurrent edits for the workload: computes the value that a field must have on a node, given the edits
+//! that the node has received.
 
 use std::sync::Arc;
 
 use symbolon_core::state::View;
 
 use super::credential::Condition;
-use super::knowledge::Received;
-use super::model::{Model, NodeKnowledge, Status, get};
+use super::knowledge::DeliveryStatus;
+use super::model::{EventStatus, Model, NodeKnowledge, get};
 use super::population::{USERS, exists, is_edited, is_restated};
 
 type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
@@ -34,12 +35,12 @@ impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
     /// `docs/concepts/guarantees.md` or `docs/admin/conflicts.md`.
     pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
-        if self.events[*event].status != Status::Applied || get(&at.received, *event) != Received::Yes {
+        if self.events[*event].status != EventStatus::Applied || get(&at.received, *event) != DeliveryStatus::Yes {
             return false;
         }
-        let is_unseen = |other: usize| self.seen(*event, other) != Received::Yes;
-        let [mut writes, lifecycle, edits] =
-            [&field.fact, &exists(field.object), &is_edited(field.object)].map(|fact| self.changes(fact, at));
+        let is_unseen = |other: usize| self.has_observed(*event, other) != DeliveryStatus::Yes;
+        let [mut writes, lifecycle, edits] = [&field.fact, &exists(field.object), &is_edited(field.object)]
+            .map(|fact| self.possible_changes(fact, at));
         if field.fact.name() != exists(field.object).name() {
             // A deletion wins over concurrent edits. Of two users with one name, one remains.
             let ends_object = |exists| exists != Some(true) || USERS.contains(&field.object);
@@ -50,9 +51,10 @@ impl Model {
             writes.extend(lifecycle.iter().map(|(other, _)| (*other, None)));
         }
         let rivals = Vec::from_iter(writes.iter().filter(|(_, other)| *other != Some(*value)).map(|it| it.0));
-        let is_replaced = rivals.iter().any(|rival| self.seen(*rival, *event) != Received::No);
+        let is_replaced = rivals.iter().any(|rival| self.has_observed(*rival, *event) != DeliveryStatus::No);
         // Writing the stored value records nothing, and an overlapping request may have stored it.
-        let may_be_redundant = writes.iter().any(|(other, _)| self.seen(*event, *other) == Received::Maybe);
+        let may_be_redundant =
+            writes.iter().any(|(other, _)| self.has_observed(*event, *other) == DeliveryStatus::Maybe);
         if is_replaced || may_be_redundant {
             return false;
         }
@@ -73,40 +75,42 @@ impl Model {
     /// Whether a node may have received a write of this fact during or between two of its requests.
     pub fn may_differ(&self, fact: &Condition, [first, second]: [usize; 2]) -> bool {
         self.writes.get(fact.name()).into_iter().flatten().any(|(write, _)| {
-            let seen = [first, second].map(|request| self.seen(request, *write));
-            self.events[*write].status != Status::NoEffect && (seen[0] != seen[1] || seen[0] == Received::Maybe)
+            let seen = [first, second].map(|request| self.has_observed(request, *write));
+            self.events[*write].status != EventStatus::NoEffect
+                && (seen[0] != seen[1] || seen[0] == DeliveryStatus::Maybe)
         })
     }
 
     /// The writes that may have changed a fact. Sending back a value changes it only if another edit came in between.
-    fn changes(&self, fact: &Condition, at: &NodeKnowledge) -> Vec<(usize, Option<bool>)> {
+    fn possible_changes(&self, fact: &Condition, at: &NodeKnowledge) -> Vec<(usize, Option<bool>)> {
         let (writes, restated) = (self.writes_at(fact.name(), at), is_restated(fact.name()));
-        let overlaps = |event| writes.clone().any(|(other, _)| self.seen(event, other) == Received::Maybe);
+        let overlaps =
+            |event| writes.clone().any(|(other, _)| self.has_observed(event, other) == DeliveryStatus::Maybe);
         self.writes_at(restated.name(), at).filter(|(event, _)| overlaps(*event)).chain(writes.clone()).collect()
     }
 
     /// Whether one request saw another. A request without a response may have seen all that did not see it.
-    fn seen(&self, by: usize, other: usize) -> Received {
+    fn has_observed(&self, by: usize, other: usize) -> DeliveryStatus {
         match get(&self.events[by].seen, other) {
-            _ if by == other => Received::Yes,
-            Received::No
-                if self.events[by].status == Status::Uncertain
-                    && get(&self.events[other].seen, by) != Received::Yes =>
+            _ if by == other => DeliveryStatus::Yes,
+            DeliveryStatus::No
+                if self.events[by].status == EventStatus::Uncertain
+                    && get(&self.events[other].seen, by) != DeliveryStatus::Yes =>
             {
-                Received::Maybe
+                DeliveryStatus::Maybe
             }
             seen => seen,
         }
     }
 
     fn may_be_concurrent(&self, one: usize, other: usize) -> bool {
-        self.seen(one, other) != Received::Yes && self.seen(other, one) != Received::Yes
+        self.has_observed(one, other) != DeliveryStatus::Yes && self.has_observed(other, one) != DeliveryStatus::Yes
     }
 
     /// Whether one request is later than another by every node's clock.
     fn is_later(&self, one: usize, other: usize) -> bool {
         let (one, other) = (&self.events[one], &self.events[other]);
         let error_ms = self.clock_offset_ms + self.conditions.largest_clock_error_ms();
-        other.status == Status::Applied && other.wall_ms.end + 2 * error_ms < one.wall_ms.start
+        other.status == EventStatus::Applied && other.wall_ms.end + 2 * error_ms < one.wall_ms.start
     }
 }

@@ -13,10 +13,10 @@ use super::Workload;
 use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential};
 use super::fields::Edit;
-use super::model::{Model, NodeKnowledge, Reason, Status, Verdict};
-use super::operations::administer;
+use super::model::{EventStatus, Model, NodeKnowledge, RejectionCause, Verdict};
+use super::operations::edit_admin_group;
 use crate::checks::is_missing_changes;
-use crate::environment::conditions::Conditions;
+use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
 
 /// A running node has finished with an abandoned request after this time.
@@ -27,18 +27,18 @@ const SWEEP_MS: u64 = 4000;
 /// A lookup at peers is certain to finish in time only if a message and a commit together take at most this long.
 const FAST_MS: u64 = 15;
 /// This many recent requests may have used up a node's lookups for one address.
-const CROWD: usize = 150;
+const LOOKUP_FLOOD_REQUESTS: usize = 150;
 
 /// The name of a check, and the problem.
 type Violation = (&'static str, String);
-type Invariant = fn(&Case<'_>) -> Option<String>;
+type Invariant = fn(&InvariantInput<'_>) -> Option<String>;
 
 const INVARIANTS: [(&str, Invariant); 5] = [
-    ("authority", authority),
-    ("edits", durability),
-    ("credentials", revocation),
-    ("credentials", validity),
-    ("requests", availability),
+    ("authority", check_authority),
+    ("edits", check_durability),
+    ("credentials", check_revocation),
+    ("credentials", check_validity),
+    ("requests", check_availability),
 ];
 
 /// What the manual says about the response to a request.
@@ -75,7 +75,7 @@ pub(super) struct Exchange {
 
 /// The progress of the probes on one node.
 #[derive(Clone, Default)]
-pub(super) struct Probes {
+pub(super) struct ProbeProgress {
     epoch: u64,
     /// The time and the model's version at the last update and at the last complete sweep.
     updated: (u64, u64),
@@ -83,7 +83,7 @@ pub(super) struct Probes {
     verdicts: Vec<Verdict>,
 }
 
-struct Case<'a> {
+struct InvariantInput<'a> {
     model: &'a Model,
     plan: &'a Plan,
     /// `None` for a probe.
@@ -96,52 +96,56 @@ struct Case<'a> {
 }
 
 /// No sequence of requests gives a caller more authority than it was granted.
-fn authority(case: &Case<'_>) -> Option<String> {
+fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
     case.outcome.as_ref().ok()?;
     let credential = case.terms.credential.as_ref()?;
     let is_allowed =
-        !case.terms.is_privileged.clone()? | credential.may_administer(case.model.is_older(case.at.node));
+        !case.terms.is_privileged.clone()? | credential.may_administer(case.model.runs_older_release(case.at.node));
     let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
     (case.model.evaluate(&is_allowed, case.at) == Some(false)).then(|| {
-        format!("{} gives {holder} an administrator's authority{}", case.subject(), case.although(&is_allowed))
+        format!(
+            "{} gives {holder} an administrator's authority{}",
+            case.describe_subject(),
+            case.explain_condition(&is_allowed)
+        )
     })
 }
 
 /// An acknowledged edit is undone only by a change that saw it, or by a concurrent change of the same field that is
 /// not laxer.
-fn durability(case: &Case<'_>) -> Option<String> {
+fn check_durability(case: &InvariantInput<'_>) -> Option<String> {
     let edit = case.terms.lacks.as_ref().filter(|edit| case.model.is_in_force(edit, case.at))?;
     let expected = edit.field.fact.name().replacen(" is ", if edit.value { " must be " } else { " must not be " }, 1);
-    Some(format!("{} is undone: {expected}", case.describe(edit.event)))
+    Some(format!("{} is undone: {expected}", case.describe_event(edit.event)))
 }
 
 /// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
-fn revocation(case: &Case<'_>) -> Option<String> {
+fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
     case.outcome.as_ref().ok().filter(|()| !case.terms.hides_refusal)?;
     let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.terms.credential) else {
         let mut conditions = case.terms.conditions.iter().filter(|_| case.plan.is_current(case.at.node));
         let (unmet, what) =
             conditions.find(|(condition, _)| case.model.evaluate(condition, case.at) == Some(false))?;
-        return Some(format!("{what}{}", case.although(unmet)));
+        return Some(format!("{what}{}", case.explain_condition(unmet)));
     };
     let why = match reason {
-        Reason::RevokedBy(event) => {
-            format!(", although the node has received its revocation: {}", case.describe(event))
+        RejectionCause::RevokedBy(event) => {
+            format!(", although the node has received its revocation: {}", case.describe_event(event))
         }
-        Reason::Expired => ", although it has expired".to_owned(),
-        Reason::Suspended => case.although(&credential.condition),
+        RejectionCause::Expired => ", although it has expired".to_owned(),
+        RejectionCause::Suspended => case.explain_condition(&credential.condition),
     };
-    Some(format!("{} is accepted{why}", case.subject()))
+    Some(format!("{} is accepted{why}", case.describe_subject()))
 }
 
 /// Nothing ends a credential but the events that the manual lists.
-fn validity(case: &Case<'_>) -> Option<String> {
+fn check_validity(case: &InvariantInput<'_>) -> Option<String> {
     let Err(OperationError::Refused(why)) = case.outcome else { return None };
-    case.must_succeed().then(|| format!("{} is rejected ({why}), although it is valid", case.subject()))
+    case.must_succeed().then(|| format!("{} is rejected ({why}), although it is valid", case.describe_subject()))
 }
 
 /// A node that knows that it is missing changes validates nothing, and a ready node serves.
-fn availability(case: &Case<'_>) -> Option<String> {
+fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
     let (view, terms, faults) = (case.view?, case.terms, &case.model.conditions);
     let reasons = || view.readiness.reasons.iter().map(|(reason, _)| *reason);
     let is_healthy = || {
@@ -167,10 +171,10 @@ fn availability(case: &Case<'_>) -> Option<String> {
         }
         _ => return None,
     };
-    Some(format!("{} {problem}", case.subject()))
+    Some(format!("{} {problem}", case.describe_subject()))
 }
 
-impl Case<'_> {
+impl InvariantInput<'_> {
     fn must_succeed(&self) -> bool {
         let is_met = |(condition, _): &(Condition, String)| self.model.evaluate(condition, self.at) == Some(true);
         self.terms.is_sufficient && self.verdict == Verdict::MustAccept && self.terms.conditions.iter().all(is_met)
@@ -194,27 +198,28 @@ impl Case<'_> {
         // All callers share one address, whose lookups are limited.
         let is_crowded = || {
             let recent = self.model.events.iter().filter(|event| event.began_ms + 20_000 > self.at.began_ms);
-            recent.filter(|event| event.node == self.at.node).count() > CROWD
+            recent.filter(|event| event.node == self.at.node).count() > LOOKUP_FLOOD_REQUESTS
         };
         !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled && !is_crowded())
     }
 
-    fn although(&self, condition: &Condition) -> String {
+    fn explain_condition(&self, condition: &Condition) -> String {
         match self.model.explain(condition, self.at).join(" and ") {
             facts if facts.is_empty() => facts,
             facts => format!(", although {facts}"),
         }
     }
 
-    fn describe(&self, event: usize) -> String {
+    fn describe_event(&self, event: usize) -> String {
         let event = &self.model.events[event];
         let (node, at_ms) = (&self.plan.nodes[event.node], event.began_ms);
         format!("\"{}\" on {node} at {}.{:03} s", event.title, at_ms / 1000, at_ms % 1000)
     }
 
-    fn subject(&self) -> String {
-        let of =
-            |credential: &Arc<Credential>| format!("{} from {}", credential.title(), self.describe(credential.event));
+    fn describe_subject(&self) -> String {
+        let of = |credential: &Arc<Credential>| {
+            format!("{} from {}", credential.title(), self.describe_event(credential.event))
+        };
         self.terms.credential.as_ref().map_or("the request".to_owned(), of)
     }
 
@@ -249,7 +254,7 @@ pub(crate) struct ProbedNode {
 pub(crate) fn check(
     workload: &Workload,
     plan: &Plan,
-    conditions: &Conditions,
+    conditions: &FaultConditions,
     at_ms: u64,
     mut nodes: impl Iterator<Item = ProbedNode>,
 ) -> Result<(), (usize, Violation)> {
@@ -267,19 +272,23 @@ pub(crate) fn check(
 
 fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result<(), (usize, Violation)> {
     let Exchange { event, terms, outcome, at, view } = exchange;
-    let verdict = terms.credential.as_ref().map_or(Verdict::Either, |credential| model.verdict(credential, at));
+    let verdict =
+        terms.credential.as_ref().map_or(Verdict::Either, |credential| model.expected_verdict(credential, at));
     if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(OperationError::Refused(_))) {
-        model.tally.add("verdict", verdict.label());
+        model.tally.increment("verdict", verdict.label());
     }
-    Case { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }.check()?;
+    InvariantInput { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }
+        .check()?;
     model.version += 1;
     model.events[*event].has_right_clock = model.has_right_clocks(at);
     let event = &mut model.events[*event];
     if outcome.is_ok() && terms.hides_refusal {
         event.status = match verdict {
-            Verdict::MustAccept => Status::Applied,
-            Verdict::MustReject(Reason::RevokedBy(_)) if !terms.has_effects_if_refused => Status::NoEffect,
-            Verdict::MustReject(_) | Verdict::Either => Status::Uncertain,
+            Verdict::MustAccept => EventStatus::Applied,
+            Verdict::MustReject(RejectionCause::RevokedBy(_)) if !terms.has_effects_if_refused => {
+                EventStatus::NoEffect
+            }
+            Verdict::MustReject(_) | Verdict::Either => EventStatus::Uncertain,
         };
     }
     Ok(())
@@ -300,19 +309,20 @@ fn probe(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Re
     let probes = &mut model.nodes[node].probes;
     let is_due = |(last_ms, last): (u64, u64), interval_ms| last != version && last_ms + interval_ms <= at_ms;
     if probes.epoch != epoch || is_due(probes.swept, SWEEP_MS) {
-        *probes = Probes { epoch, swept: (at_ms, version), ..Probes::default() };
+        *probes = ProbeProgress { epoch, swept: (at_ms, version), ..ProbeProgress::default() };
     } else if !is_due(probes.updated, UPDATE_MS) {
         return Ok(());
     }
     probes.updated = (at_ms, version);
     let (at, credentials) = (model.knowledge_at(node, now), model.credentials.clone());
-    let verdicts: Vec<Verdict> = credentials.iter().map(|credential| model.verdict(credential, &at)).collect();
+    let verdicts: Vec<Verdict> =
+        credentials.iter().map(|credential| model.expected_verdict(credential, &at)).collect();
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
-    let client = Client::probe(workload.clone(), node, view.clone(), now);
+    let client = Client::for_probe(workload.clone(), node, view.clone(), now);
     let check = |terms: ResponseRules, outcome: Outcome, verdict| {
         let (model, view) = (&*workload.model(), Some(&*view));
-        Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()
+        InvariantInput { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()
     };
     for (credential, verdict) in credentials.iter().cloned().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
@@ -327,7 +337,7 @@ fn probe(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Re
         return Ok(());
     }
     for credential in credentials.into_iter().filter(|it| it.is_suspect()) {
-        if Client::complete(Box::pin(administer(&client, &credential))).is_ok() {
+        if Client::complete(Box::pin(edit_admin_group(&client, &credential))).is_ok() {
             let terms = ResponseRules {
                 credential: Some(credential),
                 is_privileged: Some(true.into()),

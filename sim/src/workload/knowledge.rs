@@ -8,7 +8,7 @@ use symbolon_core::state::{EntryId, EntryKind, EntryValue, View};
 use symbolon_core::time::Wall;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Received {
+pub(super) enum DeliveryStatus {
     No,
     /// The node has some of the effects, or they are not known exactly.
     Maybe,
@@ -16,7 +16,7 @@ pub(super) enum Received {
 }
 
 /// A node's state before and after a request. The difference includes the request's effects, and perhaps others.
-pub(super) struct Footprint {
+pub(super) struct RequestEffects {
     before: Arc<View>,
     after: Arc<View>,
     /// The node's own replicas that wrote cells.
@@ -24,22 +24,22 @@ pub(super) struct Footprint {
     entries: Vec<EntryId>,
 }
 
-fn includes(id: &EntryId, value: Option<&EntryValue>, part: &EntryValue) -> bool {
+fn entry_includes(id: &EntryId, value: Option<&EntryValue>, part: &EntryValue) -> bool {
     value.is_some_and(|value| value == part || id.join(value, part) == *value)
 }
 
 /// The entries that every build replicates promptly.
-fn entries(view: &View) -> impl Iterator<Item = (Wall, &EntryId, &EntryValue)> {
+fn replicated_entries(view: &View) -> impl Iterator<Item = (Wall, &EntryId, &EntryValue)> {
     let is_common = |kind: EntryKind| ![EntryKind::LISTED, EntryKind::RETIRED_KEY].contains(&kind);
     view.entries.iter().filter(move |(_, id, _)| is_common(id.kind))
 }
 
-impl Footprint {
-    pub fn new(before: Arc<View>, after: Arc<View>) -> Footprint {
+impl RequestEffects {
+    pub fn new(before: Arc<View>, after: Arc<View>) -> RequestEffects {
         let (old, new) = (before.cells.vector(), after.cells.vector());
         let writers = new.incarnations(after.identity.node).filter(|own| new.get(*own) > old.get(*own)).collect();
-        let changed = entries(&after).filter(|(_, id, value)| before.entries.get(id) != Some(value));
-        Footprint { writers, entries: changed.map(|(_, id, _)| *id).collect(), before, after }
+        let changed = replicated_entries(&after).filter(|(_, id, value)| before.entries.get(id) != Some(value));
+        RequestEffects { writers, entries: changed.map(|(_, id, _)| *id).collect(), before, after }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -51,22 +51,23 @@ impl Footprint {
     }
 
     /// `is_gone` reports whether an entry with this expiry can no longer arrive.
-    pub fn received_by(&self, view: &View, is_gone: impl Fn(Wall, &EntryId) -> bool) -> Received {
+    pub fn received_by(&self, view: &View, is_gone: impl Fn(Wall, &EntryId) -> bool) -> DeliveryStatus {
         let has_entry = |(expiry, id, value)| {
             // Without a cell, nothing shows that the node would have received the expired entry.
             let is_needed = || self.writers.is_empty() && self.entries.contains(id);
-            includes(id, view.entries.get(id), value) || is_gone(expiry, id) && !is_needed()
+            entry_includes(id, view.entries.get(id), value) || is_gone(expiry, id) && !is_needed()
         };
         let (vector, before) = (view.cells.vector(), &self.before);
-        let is_unchanged = |id| view.entries.get(id).is_none_or(|value| includes(id, before.entries.get(id), value));
-        if vector.covers(self.after.cells.vector()) && entries(&self.after).all(has_entry) {
-            Received::Yes
+        let is_unchanged =
+            |id| view.entries.get(id).is_none_or(|value| entry_includes(id, before.entries.get(id), value));
+        if vector.covers(self.after.cells.vector()) && replicated_entries(&self.after).all(has_entry) {
+            DeliveryStatus::Yes
         } else if self.writers.iter().all(|writer| vector.get(*writer) <= before.cells.vector().get(*writer))
             && self.entries.iter().all(is_unchanged)
         {
-            Received::No
+            DeliveryStatus::No
         } else {
-            Received::Maybe
+            DeliveryStatus::Maybe
         }
     }
 

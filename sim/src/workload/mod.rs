@@ -50,7 +50,12 @@ impl Workload {
     }
 
     /// Performs the operation of a step. An error means that it did not succeed, which need not be a failure.
-    pub(crate) async fn perform(self, connection: Connection, node: usize, step: Perform) -> Result<CallResult> {
+    pub(crate) async fn run_operation(
+        self,
+        connection: Connection,
+        node: usize,
+        step: Perform,
+    ) -> Result<CallResult> {
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
             let client = Client::new(self.clone(), connection.clone(), node, &step);
@@ -61,7 +66,7 @@ impl Workload {
             let mut model = self.model();
             model.is_populated |= model.operations == 0 && outcome.is_ok();
             let label = outcome.as_ref().map_or_else(OperationError::label, |()| "succeeded");
-            model.tally.add("outcome", &format!("{} {label}", step.name));
+            model.tally.increment("outcome", &format!("{} {label}", step.name));
             if let Err(OperationError::Malformed(problem)) = &outcome {
                 model.malformed.get_or_insert((node, format!("{}: {problem}", client.title)));
             }
@@ -90,11 +95,11 @@ pub(crate) fn configure(config: &mut Config) {
 
 impl Perform {
     pub(crate) fn operation(&self) -> &'static Operation {
-        Operation::named(&self.name).expect("the plan was checked")
+        Operation::find_by_name(&self.name).expect("the plan was checked")
     }
 
     pub(crate) fn title(&self) -> String {
-        let title = Operation::named(&self.name).map_or(&*self.name, |operation| operation.title);
+        let title = Operation::find_by_name(&self.name).map_or(&*self.name, |operation| operation.title);
         let caller = if self.by.is_empty() { "the operator" } else { &self.by };
         let title = title.replace("USER", &self.user).replace("APP", &self.app).replace("CALLER", caller);
         let times = self.times.map(|times| format!(", {times} times")).unwrap_or_default();

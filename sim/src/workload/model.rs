@@ -8,13 +8,13 @@ use std::sync::Arc;
 use symbolon_core::state::{EntryId, EntryKind, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
-use super::credential::{Condition, Credential, Scope};
+use super::credential::{Condition, Credential, RevocationScope};
 use super::fields::Edit;
-use super::invariants::{Exchange, Probes};
-use super::knowledge::{Footprint, Received};
+use super::invariants::{Exchange, ProbeProgress};
+use super::knowledge::{DeliveryStatus, RequestEffects};
 use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::Tally;
-use crate::environment::conditions::Conditions;
+use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
@@ -29,7 +29,7 @@ const STARTUP_MS: u64 = 200;
 
 /// Which credentials of a scope a request revokes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum RevocationExtent {
     /// All that were issued without knowledge of the request, also on the other side of a partition.
     Concurrent,
     /// Those whose issuance its node had received. It may revoke concurrent ones too.
@@ -41,7 +41,7 @@ pub(super) enum Reach {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Status {
+pub(super) enum EventStatus {
     /// The request is in progress, or its response does not show whether it took effect.
     Uncertain,
     Applied,
@@ -49,10 +49,10 @@ pub(super) enum Status {
 }
 
 /// One request or flow.
-pub(super) struct Event {
+pub(super) struct RequestEvent {
     pub title: String,
     pub node: usize,
-    pub status: Status,
+    pub status: EventStatus,
     pub began_ms: u64,
     /// The node's wall clock at the beginning and at the end.
     pub wall_ms: Range<u64>,
@@ -62,22 +62,22 @@ pub(super) struct Event {
     /// When the caller stopped waiting, while the node may still process the request.
     pub abandoned_ms: Option<u64>,
     /// Which other events the node had received when it processed this one.
-    pub seen: Vec<Received>,
+    pub seen: Vec<DeliveryStatus>,
     before: Arc<View>,
     /// The wrapping keys that the node chose while the request was in progress.
     sealing: Vec<WrappingKeyId>,
-    footprint: Option<Footprint>,
+    footprint: Option<RequestEffects>,
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Node {
+pub(super) struct ModeledNode {
     pub view: Option<Arc<View>>,
     /// For each event, whether the node has its effects, and the keys for the credentials that it issued.
-    pub received: Vec<Received>,
+    pub received: Vec<DeliveryStatus>,
     pub has_keys: Vec<bool>,
     /// Counts the starts of the node and the changes of its readiness.
     pub epoch: u64,
-    pub probes: Probes,
+    pub probes: ProbeProgress,
     command: Option<usize>,
     is_older: bool,
     is_leaving: bool,
@@ -92,19 +92,19 @@ pub(super) struct NodeKnowledge {
     has_expired_cutoffs: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
-    pub received: Vec<Received>,
+    pub received: Vec<DeliveryStatus>,
     pub has_keys: Vec<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     MustAccept,
-    MustReject(Reason),
+    MustReject(RejectionCause),
     Either,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reason {
+pub(super) enum RejectionCause {
     RevokedBy(usize),
     Expired,
     Suspended,
@@ -112,12 +112,12 @@ pub(super) enum Reason {
 
 #[derive(Default)]
 pub(super) struct Model {
-    pub nodes: Vec<Node>,
-    pub events: Vec<Event>,
+    pub nodes: Vec<ModeledNode>,
+    pub events: Vec<RequestEvent>,
     pub credentials: Vec<Arc<Credential>>,
     /// The single-use credentials that their owners have sent.
     pub spent: BTreeSet<usize>,
-    pub revocations: BTreeMap<Scope, Vec<(usize, Reach)>>,
+    pub revocations: BTreeMap<RevocationScope, Vec<(usize, RevocationExtent)>>,
     /// The events that set each fact, with the value. `None` is an unknown value.
     pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
     pub edits: Vec<Edit>,
@@ -125,7 +125,7 @@ pub(super) struct Model {
     pub unchecked: Vec<Exchange>,
     pub malformed: Option<(usize, String)>,
     /// The injected faults, as of the last tick.
-    pub conditions: Conditions,
+    pub conditions: FaultConditions,
     /// The largest difference so far between a node's clock and the true time.
     pub clock_offset_ms: u64,
     pub tally: Tally,
@@ -142,8 +142,8 @@ pub(super) struct Model {
     has_renewals: bool,
 }
 
-pub(super) fn get(received: &[Received], event: usize) -> Received {
-    received.get(event).copied().unwrap_or(Received::No)
+pub(super) fn get(received: &[DeliveryStatus], event: usize) -> DeliveryStatus {
+    received.get(event).copied().unwrap_or(DeliveryStatus::No)
 }
 
 fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
@@ -152,7 +152,11 @@ fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
 
 impl Model {
     pub fn new(plan: &Plan, tally: Tally) -> Model {
-        let node = |node| Node { is_older: !plan.is_current(node), is_leaving: !plan.heals(node), ..Node::default() };
+        let node = |node| ModeledNode {
+            is_older: !plan.is_current(node),
+            is_leaving: !plan.heals(node),
+            ..ModeledNode::default()
+        };
         let is_uniform = plan.sqlite
             && plan.weather == Default::default()
             && (0..plan.nodes.len()).all(|node| plan.is_current(node));
@@ -163,23 +167,28 @@ impl Model {
         self.nodes.iter().any(|node| node.is_older)
     }
 
-    pub fn is_older(&self, node: usize) -> bool {
+    pub fn runs_older_release(&self, node: usize) -> bool {
         self.nodes[node].is_older
     }
 
     /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.
-    pub fn begin_command(&mut self, title: &str, Moment { node, at_ms, .. }: Moment<'_>, scopes: [Scope; 2]) {
-        let event = self.begin(title.to_owned(), node, Now { tick: Tick(at_ms), wall: Wall(0) });
+    pub fn begin_command(
+        &mut self,
+        title: &str,
+        Moment { node, at_ms, .. }: Moment<'_>,
+        scopes: [RevocationScope; 2],
+    ) {
+        let event = self.begin_request(title.to_owned(), node, Now { tick: Tick(at_ms), wall: Wall(0) });
         scopes
             .into_iter()
-            .for_each(|scope| self.revocations.entry(scope).or_default().push((event, Reach::Concurrent)));
+            .for_each(|scope| self.revocations.entry(scope).or_default().push((event, RevocationExtent::Concurrent)));
         (self.events[event].abandoned_ms, self.nodes[node].command) = (Some(at_ms), Some(event));
     }
 
     /// Records that the node's latest command has taken effect.
     pub fn confirm_command(&mut self, moment: Moment<'_>) {
         if let Some(event) = self.nodes[moment.node].command.take() {
-            self.events[event].status = Status::Applied;
+            self.events[event].status = EventStatus::Applied;
         }
     }
 
@@ -204,11 +213,11 @@ impl Model {
     }
 
     /// Records that a request was sent. Until it ends, any node may have its effects.
-    pub fn begin(&mut self, title: String, node: usize, now: Now) -> usize {
-        self.events.push(Event {
+    pub fn begin_request(&mut self, title: String, node: usize, now: Now) -> usize {
+        self.events.push(RequestEvent {
             title,
             node,
-            status: Status::Uncertain,
+            status: EventStatus::Uncertain,
             began_ms: now.tick.0,
             wall_ms: now.wall.0..now.wall.0,
             calendar_ms: self.conditions.calendar_ms(now.tick.0),
@@ -220,19 +229,19 @@ impl Model {
             footprint: None,
         });
         for node in &mut self.nodes {
-            node.received.push(Received::Maybe);
+            node.received.push(DeliveryStatus::Maybe);
             node.has_keys.push(false);
         }
         self.events.len() - 1
     }
 
     /// Records that the node's present state includes all effects of a request. Returns whether it may have any.
-    pub fn end(&mut self, event: usize, at_ms: u64) -> bool {
-        let footprint = Footprint::new(self.events[event].before.clone(), self.view(self.events[event].node));
+    pub fn end_request(&mut self, event: usize, at_ms: u64) -> bool {
+        let footprint = RequestEffects::new(self.events[event].before.clone(), self.view(self.events[event].node));
         let has_effects = !footprint.is_empty();
         (self.events[event].footprint, self.events[event].abandoned_ms) = (Some(footprint), None);
         for node in 0..self.nodes.len() {
-            self.nodes[node].received[event] = Received::No;
+            self.nodes[node].received[event] = DeliveryStatus::No;
             self.update(node, event, at_ms);
         }
         has_effects
@@ -242,7 +251,7 @@ impl Model {
     pub fn end_abandoned(&mut self, node: usize, before_ms: u64, at_ms: u64) {
         for event in 0..self.events.len() {
             if self.events[event].node == node && self.events[event].abandoned_ms.is_some_and(|ms| ms < before_ms) {
-                self.end(event, at_ms);
+                self.end_request(event, at_ms);
             }
         }
     }
@@ -259,7 +268,7 @@ impl Model {
                     });
                     self.end_abandoned(node, at_ms + 1, at_ms);
                     let ended = self.events.iter().enumerate().filter(|(_, event)| event.footprint.is_some());
-                    ended.for_each(|(event, _)| self.nodes[node].received[event] = Received::No);
+                    ended.for_each(|(event, _)| self.nodes[node].received[event] = DeliveryStatus::No);
                     self.nodes[node].has_keys.fill(false);
                 }
                 self.nodes[node].epoch += 1;
@@ -290,8 +299,9 @@ impl Model {
 
     /// What a node has received stays received while it keeps its disk, whatever its state shows later.
     fn update(&mut self, node: usize, event: usize, at_ms: u64) {
-        let (Node { view, received, has_keys, .. }, sent) = (&self.nodes[node], &self.events[event]);
-        let (Some(view), Some(footprint), false) = (view, &sent.footprint, sent.status == Status::NoEffect) else {
+        let (ModeledNode { view, received, has_keys, .. }, sent) = (&self.nodes[node], &self.events[event]);
+        let (Some(view), Some(footprint), false) = (view, &sent.footprint, sent.status == EventStatus::NoEffect)
+        else {
             return;
         };
         let is_gone = |expiry: Wall, id: &EntryId| {
@@ -305,8 +315,8 @@ impl Model {
         let can_decrypt =
             has_keys[event] && !may_retire || sent.sealing.iter().all(|id| view.wrapping.get(*id).is_some());
         let has_keys = can_decrypt && footprint.has_signing_keys_at(view);
-        if received[event] != Received::Yes
-            && let latest @ (Received::Maybe | Received::Yes) = footprint.received_by(view, is_gone)
+        if received[event] != DeliveryStatus::Yes
+            && let latest @ (DeliveryStatus::Maybe | DeliveryStatus::Yes) = footprint.received_by(view, is_gone)
         {
             self.nodes[node].received[event] = latest;
         }
@@ -321,8 +331,8 @@ impl Model {
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
     pub fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
         let mut pending =
-            self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != Received::Yes);
-        pending.any(|(_, event)| event.footprint.as_ref().is_some_and(Footprint::removes_keys))
+            self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != DeliveryStatus::Yes);
+        pending.any(|(_, event)| event.footprint.as_ref().is_some_and(RequestEffects::removes_keys))
     }
 
     pub fn begin_operation(&mut self) {
@@ -336,14 +346,14 @@ impl Model {
         self.is_uniform && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
     }
 
-    pub fn verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
+    pub fn expected_verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
         if self.nodes[at.node].is_older {
             return Verdict::Either;
         }
         let issuance = &self.events[credential.event];
         let has_right_clock = issuance.has_right_clock && self.has_right_clocks(at);
         let mut is_certain = has_right_clock
-            && get(&at.received, credential.event) == Received::Yes
+            && get(&at.received, credential.event) == DeliveryStatus::Yes
             && at.has_keys.get(credential.event) == Some(&true)
             && !at.has_expired_cutoffs
             && !self.nodes[issuance.node].is_leaving
@@ -353,15 +363,17 @@ impl Model {
         // Only a renewal that knew of a revocation escapes it.
         let may_be_renewed = |revocation: usize| {
             revocations.clone().any(|(event, reach)| {
-                let Event { seen, status, .. } = &self.events[*event];
-                let may_have_known = *status != Status::Applied || get(seen, revocation) != Received::No;
-                *reach == Reach::Renewal && may_have_known && self.revokes(*event, *reach, credential, at).is_none()
+                let RequestEvent { seen, status, .. } = &self.events[*event];
+                let may_have_known = *status != EventStatus::Applied || get(seen, revocation) != DeliveryStatus::No;
+                *reach == RevocationExtent::Renewal
+                    && may_have_known
+                    && self.revokes(*event, *reach, credential, at).is_none()
             })
         };
         for (event, reach) in revocations.clone() {
             match self.revokes(*event, *reach, credential, at) {
                 Some(true) if !may_be_renewed(*event) => {
-                    return Verdict::MustReject(Reason::RevokedBy(*event));
+                    return Verdict::MustReject(RejectionCause::RevokedBy(*event));
                 }
                 Some(false) => {}
                 _ => is_certain = false,
@@ -370,25 +382,31 @@ impl Model {
         let parent = credential.expires_with.map_or(credential, |number| &self.credentials[number]);
         let are_current = [credential, parent].map(|it| self.is_within(&self.events[it.event], &it.lifetime_s, at));
         match (are_current, self.evaluate(&credential.condition, at)) {
-            ([Some(false), _] | [_, Some(false)], _) => Verdict::MustReject(Reason::Expired),
-            (_, Some(false)) => Verdict::MustReject(Reason::Suspended),
+            ([Some(false), _] | [_, Some(false)], _) => Verdict::MustReject(RejectionCause::Expired),
+            (_, Some(false)) => Verdict::MustReject(RejectionCause::Suspended),
             ([Some(true), Some(true)], Some(true)) if is_certain => Verdict::MustAccept,
             _ => Verdict::Either,
         }
     }
 
-    fn revokes(&self, event: usize, reach: Reach, credential: &Credential, at: &NodeKnowledge) -> Option<bool> {
+    fn revokes(
+        &self,
+        event: usize,
+        reach: RevocationExtent,
+        credential: &Credential,
+        at: &NodeKnowledge,
+    ) -> Option<bool> {
         let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
         let (was_known, is_known) = (get(&issuance.seen, event), get(&at.received, event));
-        let is_earlier = event == credential.event || was_known == Received::Yes;
-        if revocation.status == Status::NoEffect || is_known == Received::No {
+        let is_earlier = event == credential.event || was_known == DeliveryStatus::Yes;
+        if revocation.status == EventStatus::NoEffect || is_known == DeliveryStatus::No {
             return Some(false);
         }
         if is_earlier {
             return (!self.has_renewals || issuance.calendar_ms + MARGIN_MS < revocation.calendar_ms + CUTOFF_MS)
                 .then_some(false);
         }
-        let is_observed = get(&revocation.seen, credential.event) == Received::Yes;
+        let is_observed = get(&revocation.seen, credential.event) == DeliveryStatus::Yes;
         // Only running nodes renew a cutoff, or make it permanent in place of an older member.
         let has_mark = credential.expires_with.is_none()
             && credential.lifetime_s.end * 1000 > CUTOFF_MS
@@ -397,13 +415,14 @@ impl Model {
             && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + MARGIN_MS
                 > revocation.calendar_ms + CUTOFF_MS
             && self.conditions.longest_stop_ms() > 7 * DAY_MS;
-        let applies = reach == Reach::Concurrent || reach == Reach::Observed && is_observed;
-        let is_in_force = revocation.status == Status::Applied && is_known == Received::Yes && !may_have_lapsed;
-        (applies && is_in_force && was_known == Received::No).then_some(true)
+        let applies = reach == RevocationExtent::Concurrent || reach == RevocationExtent::Observed && is_observed;
+        let is_in_force =
+            revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes && !may_have_lapsed;
+        (applies && is_in_force && was_known == DeliveryStatus::No).then_some(true)
     }
 
     /// Whether at most `span_s` has passed since an event.
-    fn is_within(&self, event: &Event, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
+    fn is_within(&self, event: &RequestEvent, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
         if !event.has_right_clock || !self.has_right_clocks(at) {
             None
         } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + MARGIN_MS {
@@ -420,14 +439,15 @@ impl Model {
         at: &'a NodeKnowledge,
     ) -> impl Iterator<Item = (usize, Option<bool>)> + Clone {
         self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| {
-            self.events[*event].status != Status::NoEffect && get(&at.received, *event) != Received::No
+            self.events[*event].status != EventStatus::NoEffect && get(&at.received, *event) != DeliveryStatus::No
         })
     }
 
     /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
     pub fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
-        let is_certain =
-            |event: usize| self.events[event].status == Status::Applied && get(&at.received, event) == Received::Yes;
+        let is_certain = |event: usize| {
+            self.events[event].status == EventStatus::Applied && get(&at.received, event) == DeliveryStatus::Yes
+        };
         match condition {
             Condition::Constant(value) => *value,
             Condition::Received(event) => is_certain(*event).then_some(true),
@@ -440,7 +460,7 @@ impl Model {
                 let writes = self.writes_at(fact, at);
                 let certain = || writes.clone().filter(|(event, _)| is_certain(*event));
                 let is_overwritten =
-                    |event| certain().any(|(later, _)| get(&self.events[later].seen, event) == Received::Yes);
+                    |event| certain().any(|(later, _)| get(&self.events[later].seen, event) == DeliveryStatus::Yes);
                 let latest = writes.clone().filter(|(event, _)| !is_overwritten(*event)).map(|(_, value)| value);
                 let mut values = latest.chain(certain().next().is_none().then_some(Some(false)));
                 values.next()?.filter(|first| values.all(|value| value == Some(*first)))
@@ -472,14 +492,14 @@ impl Model {
         }
     }
 
-    /// Extends the standpoint from the beginning of a request to its end.
-    pub fn extend(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
+    /// Extends a node's knowledge from the beginning of a request to its end.
+    pub fn extend_knowledge(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
         let latest = self.nodes[at.node].received.iter().enumerate();
         let throughout = latest.map(|(event, latest)| match (get(&at.received, event), latest) {
-            _ if event == own => Received::No,
-            (Received::Yes, _) => Received::Yes,
-            (_, Received::No) => Received::No,
-            _ => Received::Maybe,
+            _ if event == own => DeliveryStatus::No,
+            (DeliveryStatus::Yes, _) => DeliveryStatus::Yes,
+            (_, DeliveryStatus::No) => DeliveryStatus::No,
+            _ => DeliveryStatus::Maybe,
         });
         (at.received, at.wall_ms.end) = (throughout.collect(), now.wall.0);
     }

@@ -1,22 +1,22 @@
-//! The users and apps that all operations share, and the manual's vocabulary about them: the scopes of
-//! `docs/concepts/revocation.md`, and the facts that suspend a credential.
+//! Defines the users and apps that all workload operations share, their revocation scopes (see
+//! `docs/concepts/revocation.md`), and the conditions that suspend a credential.
 
-use super::credential::{Condition, Credential, Scope, UNKNOWN};
+use super::credential::{Condition, Credential, RevocationScope, UNKNOWN};
 
 /// One name is a prefix of another, to catch lookups that match by prefix.
-pub(crate) const USERS: &[&str] = &["jan", "jana", ROOT, DESK, GUEST, EMPLOYEE];
+pub(crate) const USERS: &[&str] = &["jan", "jana", ROOT, HELP_DESK, GUEST, EMPLOYEE];
 /// The users with a password on the cluster.
-pub(super) const LOCAL_USERS: &[&str] = &["jan", "jana", ROOT, DESK];
+pub(super) const LOCAL_USERS: &[&str] = &["jan", "jana", ROOT, HELP_DESK];
 /// Initially the administrator and the help desk member.
 pub(super) const ROOT: &str = "root";
-pub(super) const DESK: &str = "desk";
+pub(super) const HELP_DESK: &str = "desk";
 /// The users of the upstream provider and of the directory.
 pub(super) const GUEST: &str = "guest";
 pub(super) const EMPLOYEE: &str = "employee";
 
 /// The senders of administrative requests, apart from the operator. The script has an API token of [`ROOT`], and the
 /// bot has one without grants.
-pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, DESK, "jan", BOT];
+pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, HELP_DESK, "jan", BOT];
 pub(super) const BOT: &str = "bot";
 pub(super) const SCRIPT: &str = "script";
 
@@ -49,8 +49,8 @@ macro_rules! vocabulary {
     )*};
 }
 
-pub(super) fn cluster() -> Scope {
-    Scope("the cluster".to_owned())
+pub(super) fn cluster_scope() -> RevocationScope {
+    RevocationScope("the cluster".to_owned())
 }
 
 pub(super) fn suspends_app_passwords() -> Condition {
@@ -65,7 +65,7 @@ pub(super) fn role_policy() -> Condition {
     Condition::Fact("a second factor is required of administrators".to_owned())
 }
 
-vocabulary! { Scope, Scope:
+vocabulary! { RevocationScope, RevocationScope:
     identity(user) "what ends only with the deletion of {user}",
     account(user) "what ends when {user} is disabled",
     sessions(user) "the sessions of {user}",
@@ -98,7 +98,7 @@ vocabulary! { Condition, Condition::Fact:
 }
 
 /// What signing a user out everywhere revokes.
-pub(super) fn signed_out(user: &str) -> [Scope; 2] {
+pub(super) fn sign_out_scopes(user: &str) -> [RevocationScope; 2] {
     [sessions(user), created_links(user)]
 }
 
@@ -138,20 +138,20 @@ impl Credential {
 
     /// Whether a limited caller learns the credentials of this user that it obtains with this one.
     pub(super) fn exposes(&self, user: &str) -> bool {
-        self.is_limited || self.user == DESK && user != DESK
+        self.is_limited || self.user == HELP_DESK && user != HELP_DESK
     }
 
     /// Makes the credential end when its user is signed out everywhere.
     pub(super) fn of_sign_in(self) -> Credential {
         let user = self.user;
-        self.ends_with([cluster(), sessions(user)]).needs(is_active(user))
+        self.ends_with([cluster_scope(), sessions(user)]).requires(is_active(user))
     }
 
     /// Also makes it depend on the user's access to an app.
     pub(super) fn for_app(mut self, app: &'static str, is_mfa: bool) -> Credential {
         let user = self.user;
         self.app = app;
-        self.of_sign_in().ends_with([whole_app(app), access(user, app)]).needs(may_use(user, app, is_mfa))
+        self.of_sign_in().ends_with([whole_app(app), access(user, app)]).requires(may_use(user, app, is_mfa))
     }
 }
 

@@ -1,21 +1,22 @@
-//! Declares what the manual says about a request, sends it, and records it in the model.
+//! A builder for workload requests. It declares a request's documented preconditions and effects, sends the request,
+//! and records it in the model.
 
 use std::sync::Arc;
 
 use symbolon_core::state::CredentialKind;
 
 use super::client::{Client, OperationError, Outcome};
-use super::credential::{Condition, Credential, Scope};
+use super::credential::{Condition, Credential, RevocationScope};
 use super::fields::{Edit, Field};
 use super::invariants::{Exchange, ResponseRules};
-use super::knowledge::Received;
-use super::model::{NodeKnowledge, Reach, Status};
+use super::knowledge::DeliveryStatus;
+use super::model::{EventStatus, NodeKnowledge, RevocationExtent};
 use super::population::is_edited;
 
 pub(super) struct Request<'a> {
     pub client: &'a Client,
     terms: ResponseRules,
-    revocations: Vec<(Scope, Reach)>,
+    revocations: Vec<(RevocationScope, RevocationExtent)>,
     writes: Vec<(String, Option<bool>)>,
     edit: Option<(Field, bool)>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
@@ -39,18 +40,18 @@ impl Client {
     }
 
     /// Begins a request that must fail if the credential is invalid.
-    pub fn with(&self, credential: &Arc<Credential>) -> Request<'_> {
+    pub fn request_with(&self, credential: &Arc<Credential>) -> Request<'_> {
         self.request().presenting(credential)
     }
 
     /// Presents a credential in its usual way.
     pub async fn present(&self, credential: &Arc<Credential>) -> Outcome {
-        self.with(credential).and_nothing_else().send((credential.of.present)(self, credential)).await
+        self.request_with(credential).and_nothing_else().send((credential.of.present)(self, credential)).await
     }
 
     /// Records a credential that the latest request issued.
-    pub fn issue(&self, mut credential: Credential) -> Arc<Credential> {
-        self.amend(|terms| {
+    pub fn record_issued(&self, mut credential: Credential) -> Arc<Credential> {
+        self.amend_response_rules(|terms| {
             terms.has_issued = true;
             // A token has the grants that an administrator gave it, whichever password that administrator used.
             credential.is_limited |= credential.of.kind != Some(CredentialKind::ApiToken)
@@ -58,12 +59,12 @@ impl Client {
             credential.is_from_older = terms.credential.as_ref().is_some_and(|it| it.is_limited && it.is_from_older);
         });
         let mut model = self.workload.model();
-        credential.is_from_older |= model.is_older(self.node)
+        credential.is_from_older |= model.runs_older_release(self.node)
             && !matches!(credential.of.kind, Some(CredentialKind::Session | CredentialKind::ApiToken));
         (credential.number, credential.event) = (model.credentials.len(), self.event.get());
-        credential.rank = self.below(1 << 30) as u64;
+        credential.rank = self.random_below(1 << 30) as u64;
         credential.scopes.push(credential.scope());
-        credential.of.kind.iter().for_each(|kind| model.tally.add("credential", &format!("{kind:?}")));
+        credential.of.kind.iter().for_each(|kind| model.tally.increment("credential", &format!("{kind:?}")));
         let credential = Arc::new(credential);
         model.credentials.push(credential.clone());
         credential
@@ -71,17 +72,17 @@ impl Client {
 
     /// States that the latest response is right only if the condition is true. `what` describes the response.
     pub fn implies(&self, condition: Condition, what: impl Into<String>) {
-        self.amend(|terms| terms.conditions.push((condition, what.into())));
+        self.amend_response_rules(|terms| terms.conditions.push((condition, what.into())));
     }
 
     /// Withdraws what the latest request declared about a scope, because its response shows that it did not apply.
-    pub fn left_unchanged(&self, scope: &Scope) {
+    pub fn left_unchanged(&self, scope: &RevocationScope) {
         if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
             revocations.retain(|(event, _)| *event != self.event.get());
         }
     }
 
-    fn amend(&self, change: impl FnOnce(&mut ResponseRules)) {
+    fn amend_response_rules(&self, change: impl FnOnce(&mut ResponseRules)) {
         let mut model = self.workload.model();
         let latest = model.unchecked.iter_mut().rfind(|exchange| exchange.event == self.event.get());
         change(&mut latest.expect("an operation evaluates a response before it waits again").terms);
@@ -123,25 +124,25 @@ impl<'a> Request<'a> {
     }
 
     /// Revokes credentials, including those that other nodes issue before they receive the request.
-    pub fn revokes(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
-        self.ends(scopes, Reach::Concurrent)
+    pub fn revokes(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+        self.add_revocations(scopes, RevocationExtent::Concurrent)
     }
 
     /// Revokes the credentials that the node knows of.
-    pub fn replaces(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
-        self.ends(scopes, Reach::Observed)
+    pub fn replaces(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+        self.add_revocations(scopes, RevocationExtent::Observed)
     }
 
-    pub fn may_revoke(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
-        self.ends(scopes, Reach::Uncertain)
+    pub fn may_revoke(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+        self.add_revocations(scopes, RevocationExtent::Uncertain)
     }
 
     /// May grant again what the credentials of a scope granted, for those that have no secret of their own.
-    pub fn renews(self, scope: Scope) -> Self {
-        self.ends([scope], Reach::Renewal)
+    pub fn renews(self, scope: RevocationScope) -> Self {
+        self.add_revocations([scope], RevocationExtent::Renewal)
     }
 
-    fn ends(mut self, scopes: impl IntoIterator<Item = Scope>, reach: Reach) -> Self {
+    fn add_revocations(mut self, scopes: impl IntoIterator<Item = RevocationScope>, reach: RevocationExtent) -> Self {
         self.revocations.extend(scopes.into_iter().map(|scope| (scope, reach)));
         self
     }
@@ -177,7 +178,7 @@ impl<'a> Request<'a> {
 
     /// Like [`Request::sets`], for a request that may revoke nothing if the fact already has this value.
     pub fn changes(self, fact: Condition, value: bool) -> Self {
-        self.certain_if(fact.clone().is(!value)).sets(fact, value)
+        self.certain_if(fact.clone().equals(!value)).sets(fact, value)
     }
 
     /// The request may revoke nothing unless this is true.
@@ -196,7 +197,7 @@ impl<'a> Request<'a> {
     fn begin(self) -> InFlight<'a> {
         let (client, mut model) = (self.client, self.client.workload.model());
         let (at, epoch) = (model.knowledge_at(client.node, client.now()), model.nodes[client.node].epoch);
-        let event = model.begin(client.title.clone(), client.node, client.now());
+        let event = model.begin_request(client.title.clone(), client.node, client.now());
         for (scope, reach) in &self.revocations {
             model.revocations.entry(scope.clone()).or_default().push((event, *reach));
         }
@@ -216,28 +217,30 @@ impl Drop for InFlight<'_> {
             return model.events[event].abandoned_ms = Some(at.began_ms);
         };
         let (now, terms) = (client.now(), std::mem::take(&mut request.terms));
-        model.extend(at, event, now);
+        model.extend_knowledge(at, event, now);
         model.events[event].status = match &outcome {
             Err(OperationError::Unanswered) => {
                 model.events[event].abandoned_ms = Some(now.tick.0);
-                Status::Uncertain
+                EventStatus::Uncertain
             }
-            Err(OperationError::Refused(_)) if !terms.has_effects_if_refused => Status::NoEffect,
-            _ if !model.end(event, now.tick.0) && outcome.is_err() => Status::NoEffect,
-            Ok(()) if !terms.hides_refusal => Status::Applied,
-            _ => Status::Uncertain,
+            Err(OperationError::Refused(_)) if !terms.has_effects_if_refused => EventStatus::NoEffect,
+            _ if !model.end_request(event, now.tick.0) && outcome.is_err() => EventStatus::NoEffect,
+            Ok(()) if !terms.hides_refusal => EventStatus::Applied,
+            _ => EventStatus::Uncertain,
         };
         if model.evaluate(&request.is_change, at) != Some(true) {
             let own = model.revocations.values_mut().flatten().filter(|(other, _)| *other == event);
-            own.for_each(|(_, reach)| *reach = Reach::Uncertain);
+            own.for_each(|(_, reach)| *reach = RevocationExtent::Uncertain);
         }
         // A credential can pass on its knowledge of revocations that this node lacks.
         let mut seen = at.received.clone();
         if let Some(presented) = &terms.credential {
             let inherited = model.events[presented.event].seen.iter().enumerate();
-            let known = inherited.filter(|(other, received)| **received != Received::No || *other == presented.event);
+            let known =
+                inherited.filter(|(other, received)| **received != DeliveryStatus::No || *other == presented.event);
             known.for_each(|(other, _)| {
-                seen[other] = if seen[other] == Received::Yes { Received::Yes } else { Received::Maybe }
+                seen[other] =
+                    if seen[other] == DeliveryStatus::Yes { DeliveryStatus::Yes } else { DeliveryStatus::Maybe }
             });
         }
         (model.events[event].seen, model.events[event].wall_ms.end) = (seen, now.wall.0);

@@ -10,7 +10,7 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use symbolon_sim::client::api::{Api, GossipStats as Counts, Session};
-use symbolon_sim::modes::live::{Cluster, Layout};
+use symbolon_sim::modes::live::{Cluster, ClusterLayout};
 use symbolon_sim::plan::{GossipSettings, Span};
 
 /// A node asks a quiet peer this often in these tests.
@@ -23,10 +23,10 @@ pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
         heartbeat: Some(Span(HEARTBEAT)),
         ..GossipSettings::default()
     };
-    let layout = Layout { gossip, proxies, ..Layout::of(nodes) };
-    let mut cluster = Cluster::lay_out(&layout).await.unwrap();
+    let layout = ClusterLayout { gossip, proxies, ..ClusterLayout::with_nodes(nodes) };
+    let mut cluster = Cluster::create_files(&layout).await.unwrap();
     cluster.start().await.unwrap();
-    let admins = cluster.join().await.unwrap();
+    let admins = cluster.bootstrap().await.unwrap();
     converged(&cluster, &admins).await;
     (cluster, admins)
 }
@@ -36,7 +36,7 @@ pub async fn converged(cluster: &Cluster, admins: &[Session]) {
     within(Duration::from_secs(10), "the nodes converge", async || {
         let mut digests = Vec::new();
         for (node, admin) in cluster.nodes().iter().zip(admins) {
-            digests.push(Counts::of(&node.api.stats(admin).await.unwrap()).digest.unwrap());
+            digests.push(Counts::from_json(&node.api.stats(admin).await.unwrap()).digest.unwrap());
         }
         digests.windows(2).all(|pair| pair[0] == pair[1])
     })

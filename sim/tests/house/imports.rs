@@ -10,7 +10,28 @@ use crate::{Finding, lines, uphold};
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
 /// down.
 const CORE: &[(&str, &[&str])] = &[
-    ("compat", &["replica", "login", "request", "gossip", "link", "wire", "state", "crdt", "config", "time"]),
+    (
+        "compat",
+        &[
+            "replica",
+            "query",
+            "admin",
+            "apps",
+            "oauth",
+            "characters",
+            "crypto",
+            "fault",
+            "login",
+            "request",
+            "gossip",
+            "link",
+            "wire",
+            "state",
+            "crdt",
+            "config",
+            "time",
+        ],
+    ),
     ("testkit", &["replica", "admin", "request", "wire", "state", "config"]),
     (
         "replica",
@@ -112,7 +133,7 @@ const ENGINE_LAYERS: Layers = &[
 ];
 
 const SERVER: Layers =
-    &[&["compat", "join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
+    &[&["compat"], &["join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
 
 const WEB: Layers = &[&["compat", "http"], &["settings"], &["setup"], &["recipes"], &["i18n", "saml"]];
 

@@ -78,7 +78,14 @@ const RULES: &[Rule] = &[
         remedy: REVOKE,
     },
     Rule {
-        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_request(", "Names::one(", "CutoffVector::one("],
+        patterns: &[
+            "Change::CutOff",
+            ".cut_off(",
+            ".cut_off_for_request(",
+            "Names::one(",
+            "CutoffVector::one(",
+            "CutoffVector::singleton(",
+        ],
         // Authorization only classifies changes.
         permitted: &[
             "admin/authorize.rs",

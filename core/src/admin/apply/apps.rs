@@ -1,10 +1,10 @@
-//! Applies an app: the profile, secret, access rule and denials.
+//! Applies an app from a declarative configuration: its profile, secret, access rule and denials.
 
 use serde_json::{Value as Json, json};
 
 use super::Fields;
-use super::draft::{Draft, DraftResult, NameSet, names, patch, without};
-use super::objects::fields_of;
+use super::draft::{Draft, DraftResult, NameSet, diff_as_patch, read_name_set, without_fields};
+use super::objects::to_fields;
 use crate::admin::clients::{hash_custom_secret, parse_profile, replace_secret};
 use crate::admin::rename::stored_group;
 use crate::admin::{ClientOptions, CreateClientWithOptions, EditClient, SetDenial, access, new_client};
@@ -15,10 +15,10 @@ use crate::request::{Change, Decision, EarlyExit, Refusal};
 use crate::state::{AppDenial, AppProtocol, AppRule, Client, CollectionValue, Ownership, SecondFactor, View, status};
 
 /// The field that a plan shows while an app has concurrent rules that differ.
-pub(super) const CONFLICT: &str = "conflicting_rules";
+pub(super) const CONFLICT_FIELD: &str = "conflicting_rules";
 /// The value of `for` that admits all users.
 const EVERYONE: &str = "everyone";
-const SECRET: &str = "client_secret";
+const SECRET_FIELD: &str = "client_secret";
 /// The scopes of an OpenID Connect app with redirect URIs whose files name none.
 const DEFAULT_SCOPE: &str = "openid profile email groups";
 
@@ -27,27 +27,27 @@ const DEFAULT_SCOPE: &str = "openid profile email groups";
 const ALL_USERS: &str = " everyone";
 const ONE_FACTOR: &str = " one-factor";
 
-pub(super) fn describe(state: &View, id: &str) -> Option<Fields> {
-    let mut fields = profile_of(state.get::<Client>(id)?);
+pub(super) fn current_fields(state: &View, id: &str) -> Option<Fields> {
+    let mut fields = non_default_profile(state.get::<Client>(id)?);
     // The fields of a suspended app are incomplete, so its export must not be a valid file.
     fields.extend(state.is_suspended(Client::COLLECTION, id).then(|| ("suspended".to_owned(), json!(true))));
-    let rules = rules(state, id);
+    let rules = concurrent_rules(state, id);
     let groups = rules.iter().filter_map(|rule| rule.groups.clone()).reduce(|one, other| &one & &other);
     fields.insert("for".to_owned(), groups.map_or(json!(EVERYONE), |groups| json!(groups)));
     if let Some(second_factor) = rules.iter().find_map(|rule| rule.second_factor) {
         fields.insert("second_factor".to_owned(), json!(second_factor));
     }
     if rules.iter().any(|rule| (&rule.groups, rule.second_factor) != (&rules[0].groups, rules[0].second_factor)) {
-        fields.insert(CONFLICT.to_owned(), json!(true));
+        fields.insert(CONFLICT_FIELD.to_owned(), json!(true));
     }
-    let denied: NameSet = state.denied_at(id).into_iter().map(str::to_owned).collect();
+    let denied: NameSet = state.denied_users(id).into_iter().map(str::to_owned).collect();
     fields.extend((!denied.is_empty()).then(|| ("denied".to_owned(), json!(denied))));
     Some(fields)
 }
 
 /// The profile without the fields that a new app would get anyway.
-fn profile_of(client: &Client) -> Fields {
-    let (mut fields, defaults) = (fields_of(client), json!(Client::default()));
+fn non_default_profile(client: &Client) -> Fields {
+    let (mut fields, defaults) = (to_fields(client), json!(Client::default()));
     let is_derived = |field: &str| match client.protocol() {
         AppProtocol::OpenId => ["grant_types", "scope"].contains(&field),
         protocol => protocol == AppProtocol::Mcp && field == "token_endpoint_auth_method",
@@ -83,7 +83,7 @@ fn with_common_defaults(state: &View, mut client: Client) -> Client {
 }
 
 /// The app's concurrent rules. One that this build cannot read admits no one.
-fn rules(state: &View, id: &str) -> Vec<AppRule> {
+fn concurrent_rules(state: &View, id: &str) -> Vec<AppRule> {
     let closed = || AppRule { groups: Some(NameSet::new()), ..AppRule::default() };
     state.app_rules(id).into_iter().map(|rule| rule.cloned().unwrap_or_else(closed)).collect()
 }
@@ -95,17 +95,17 @@ fn is_closed(rule: &AppRule) -> bool {
 /// The groups that `for` lists; `None` for all users.
 pub(super) fn allowed_groups(fields: &Fields) -> Result<Option<NameSet>, Invalid> {
     match fields.get("for") {
-        Some(Json::Array(_)) => names(fields, "for").map(Some),
+        Some(Json::Array(_)) => read_name_set(fields, "for").map(Some),
         Some(value) if value == EVERYONE => Ok(None),
         _ => Err(Invalid::new("for", "state who may use this app: a list of groups, or \"everyone\"")),
     }
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
+pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let groups = allowed_groups(fields)?;
     let second_factor = fields.get("second_factor").map(|value| serde_json::from_value(value.clone())).transpose();
     let second_factor = second_factor.map_err(|problem| Invalid::new("second_factor", problem.to_string()))?;
-    let mut profile = without(fields, &["for", "second_factor", "denied"]);
+    let mut profile = without_fields(fields, &["for", "second_factor", "denied"]);
     profile.entry("client_name").or_insert_with(|| json!(draft.key));
     if profile.contains_key("redirect_uris") {
         profile.entry("scope").or_insert_with(|| json!(DEFAULT_SCOPE));
@@ -113,34 +113,35 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     draft.record.fields = draft.object.secrets.keys().cloned().collect();
     let stored = draft.state.get::<Client>(draft.key).cloned();
     match &stored {
-        None => add(draft, with_common_defaults(draft.on.state, new_client(&json!(profile))?))?,
+        None => create_app(draft, with_common_defaults(draft.on.state, new_client(&json!(profile))?))?,
         Some(app) if app.is_self_registered == Some(true) => {
             return Err(Invalid::new("client_id", "a self-registered app has this ID: choose a different ID").into());
         }
         Some(app) => {
-            let current = profile_of(app);
+            let current = non_default_profile(app);
             let wanted = if profile == current {
                 profile
             } else {
-                profile_of(&with_common_defaults(draft.on.state, parse_profile(&json!(profile))?))
+                non_default_profile(&with_common_defaults(draft.on.state, parse_profile(&json!(profile))?))
             };
             let id = draft.key;
             let edit = |wanted: &Fields| {
-                patch(wanted, &current, |_| true).map(|profile| EditClient { id: id.to_owned(), profile })
+                diff_as_patch(wanted, &current, |_| true).map(|profile| EditClient { id: id.to_owned(), profile })
             };
             // The decision normalizes the fields, so that they can be compared.
             let stated = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
-            let result = draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), profile_of)?;
-            edit(&profile_of(&result)).map_or(Ok(()), |edit| draft.decide(&edit))?;
+            let result =
+                draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), non_default_profile)?;
+            edit(&non_default_profile(&result)).map_or(Ok(()), |edit| draft.decide(&edit))?;
             set_secret(draft)?;
         }
     }
     set_rule(draft, AppRule { groups, second_factor, former_groups: None }, stored.is_none())?;
-    set_denials(draft, &names(fields, "denied")?)
+    set_denials(draft, &read_name_set(fields, "denied")?)
 }
 
-fn add(draft: &mut Draft<'_>, client: Client) -> DraftResult {
-    let secret = draft.required_secret(SECRET)?.map(|secret| secret.to_owned().into());
+fn create_app(draft: &mut Draft<'_>, client: Client) -> DraftResult {
+    let secret = draft.required_secret(SECRET_FIELD)?.map(|secret| secret.to_owned().into());
     let given = ClientOptions { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
     match draft.decide(&CreateClientWithOptions(client.clone(), given)) {
         // The app is valid, and a plan does not generate the cluster's first SAML key.
@@ -152,9 +153,9 @@ fn add(draft: &mut Draft<'_>, client: Client) -> DraftResult {
     }
     draft.record.set_applied(&draft.state.get::<Client>(draft.key).cloned().unwrap_or(client));
     if let Some(hash) = draft.state.client_secret(draft.key).map(|secret| secret.current) {
-        draft.record_secret(SECRET, &hash);
-        if !draft.object.secrets.contains_key(SECRET) {
-            draft.note("secret_generated", SECRET);
+        draft.record_secret(SECRET_FIELD, &hash);
+        if !draft.object.secrets.contains_key(SECRET_FIELD) {
+            draft.add_note("secret_generated", SECRET_FIELD);
         }
     }
     Ok(())
@@ -162,14 +163,14 @@ fn add(draft: &mut Draft<'_>, client: Client) -> DraftResult {
 
 fn set_secret(draft: &mut Draft<'_>) -> DraftResult {
     let object = draft.object;
-    let Some(Some(secret)) = object.secrets.get(SECRET) else { return Ok(()) };
+    let Some(Some(secret)) = object.secrets.get(SECRET_FIELD) else { return Ok(()) };
     let hash = hash_custom_secret(secret)?;
     // The plan would confirm a guessed secret to a caller who cannot change it.
     if !draft.run.can_write() {
         return Ok(());
     }
     let current = draft.state.client_secret(draft.key).map(|secret| secret.current);
-    if draft.accepts_secret(SECRET, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash) {
+    if draft.accepts_secret(SECRET_FIELD, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash) {
         let changes = replace_secret(&draft.context(), draft.key, (secret.as_str(), hash), Some(true))?;
         changes.into_iter().try_for_each(|change| draft.write(change))?;
     }
@@ -177,7 +178,7 @@ fn set_secret(draft: &mut Draft<'_>) -> DraftResult {
 }
 
 /// The terms of a rule. `known` lists the groups that a rule for all users implies.
-fn terms(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &NameSet) -> NameSet {
+fn rule_terms(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &NameSet) -> NameSet {
     let mut terms = groups.cloned().unwrap_or_else(|| known | &NameSet::from([ALL_USERS.to_owned()]));
     terms.remove(ONE_FACTOR);
     terms.extend(second_factor.is_none().then(|| ONE_FACTOR.to_owned()));
@@ -187,22 +188,22 @@ fn terms(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &
 /// The app's concurrent rules that no configuration has written.
 fn manual_rules(draft: &Draft<'_>) -> Vec<AppRule> {
     let origins = draft.state.values_by_origin(AppRule::COLLECTION, draft.key);
-    let rules = rules(&draft.state, draft.key).into_iter().zip(origins);
+    let rules = concurrent_rules(&draft.state, draft.key).into_iter().zip(origins);
     rules.filter(|(_, (_, is_applied))| !is_applied).map(|(rule, _)| rule).collect()
 }
 
 /// Whether an administrator has disabled the app, and the run must not reverse that.
 fn is_disabled_by_administrator(draft: &Draft<'_>) -> bool {
-    !draft.overwrites() && manual_rules(draft).iter().any(is_closed)
+    !draft.should_overwrite() && manual_rules(draft).iter().any(is_closed)
 }
 
 /// Whether an administrator has disabled the app, narrowed its rule, or replaced a secret that the files set.
 pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
-    let current = current_terms(&draft.record, &manual_rules(draft), &rules(&draft.state, draft.key));
-    let secret = draft.state.client_secret(draft.key).filter(|_| draft.record.fields.contains(SECRET));
+    let current = current_terms(&draft.record, &manual_rules(draft), &concurrent_rules(&draft.state, draft.key));
+    let secret = draft.state.client_secret(draft.key).filter(|_| draft.record.fields.contains(SECRET_FIELD));
     is_disabled_by_administrator(draft)
         || !draft.record.granted.is_subset(&current)
-        || secret.is_some_and(|secret| !draft.is_own_secret(SECRET, &secret.current))
+        || secret.is_some_and(|secret| !draft.is_own_secret(SECRET_FIELD, &secret.current))
 }
 
 /// The access that the stored rules grant, or granted before the app was disabled.
@@ -210,16 +211,16 @@ fn current_terms(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> 
     let known = &record.granted | &record.withdrawn;
     let terms_of = |rule: &AppRule| {
         let groups = if is_closed(rule) { &rule.former_groups } else { &rule.groups };
-        terms(groups.as_ref(), rule.second_factor, &known)
+        rule_terms(groups.as_ref(), rule.second_factor, &known)
     };
     // What an administrator withdrew counts even if a concurrent run still granted it.
     let current = manual.iter().map(&terms_of).reduce(|one, other| &one & &other);
     let current = current.or_else(|| stored.iter().map(&terms_of).reduce(|one, other| &one | &other));
-    current.unwrap_or_else(|| terms(None, None, &known))
+    current.unwrap_or_else(|| rule_terms(None, None, &known))
 }
 
 fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> DraftResult {
-    let stored = rules(&draft.state, draft.key);
+    let stored = concurrent_rules(&draft.state, draft.key);
     let key =
         |group: &String| stored_group(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()));
     wanted.groups = wanted.groups.map(|groups| groups.iter().map(key).collect());
@@ -227,20 +228,20 @@ fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> DraftRe
     let manual = if is_new { Vec::new() } else { manual_rules(draft) };
     if !is_new && is_disabled_by_administrator(draft) {
         if !is_closed(&wanted) {
-            draft.note("disabled", "");
+            draft.add_note("disabled", "");
         }
         return Ok(());
     }
     let recorded = draft.record.clone();
     let current = current_terms(&recorded, &manual, &stored);
-    let granted = terms(wanted.groups.as_ref(), wanted.second_factor, &NameSet::new());
+    let granted = rule_terms(wanted.groups.as_ref(), wanted.second_factor, &NameSet::new());
     let (mut withdrawn, mut added) = draft.merge_access(&granted, &current);
     if withdrawn.remove(ONE_FACTOR) {
-        draft.note("second_factor_required", "");
+        draft.add_note("second_factor_required", "");
         wanted.second_factor = Some(SecondFactor::Required);
     }
     if !withdrawn.is_empty() {
-        withdrawn.iter().for_each(|term| draft.note("access_removed", term.trim()));
+        withdrawn.iter().for_each(|term| draft.add_note("access_removed", term.trim()));
         added.retain(|term| !term.starts_with(' '));
         wanted.groups = Some(&(&wanted.groups.unwrap_or_default() - &withdrawn) | &added);
     }
@@ -260,16 +261,17 @@ fn write_rule(draft: &mut Draft<'_>, rule: &Json) -> DraftResult {
 }
 
 fn set_denials(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
-    let wanted: NameSet = listed.iter().filter_map(|user| Some(draft.state.find_named(user)?.to_string())).collect();
-    let current: NameSet = draft.state.denied_at(draft.key).into_iter().map(str::to_owned).collect();
+    let wanted: NameSet =
+        listed.iter().filter_map(|user| Some(draft.state.find_by_username(user)?.to_string())).collect();
+    let current: NameSet = draft.state.denied_users(draft.key).into_iter().map(str::to_owned).collect();
     for user in wanted.symmetric_difference(&current) {
         let sub = draft.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
         let denied = wanted.contains(user);
-        if denied || draft.may_lift(AppDenial::COLLECTION, &AppDenial::id(sub, draft.key)) {
+        if denied || draft.may_lift_restriction(AppDenial::COLLECTION, &AppDenial::id(sub, draft.key)) {
             let app = draft.key;
             set_denial(draft, user, app, denied)?;
         } else {
-            draft.note("denied", user);
+            draft.add_note("denied", user);
         }
     }
     Ok(())
@@ -281,13 +283,13 @@ pub(super) fn set_denial(draft: &mut Draft<'_>, user: &str, app: &str, denied: b
 }
 
 /// Closes the app to all users, and removes the grant types with which it gets tokens without a user.
-pub(super) fn disable(draft: &mut Draft<'_>) -> DraftResult {
-    if !rules(&draft.state, draft.key).iter().any(is_closed) {
+pub(super) fn disable_app(draft: &mut Draft<'_>) -> DraftResult {
+    if !concurrent_rules(&draft.state, draft.key).iter().any(is_closed) {
         write_rule(draft, &json!({ "for": [] }))?;
     }
     let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
     // Listing the app again restores the grant types that the run removes here.
-    let mut applied = draft.record.applied().unwrap_or_else(|| app.clone());
+    let mut applied = draft.record.last_applied().unwrap_or_else(|| app.clone());
     let (kept, removed): (NameSet, NameSet) = std::mem::take(&mut app.grants)
         .into_iter()
         .partition(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));

@@ -1,11 +1,11 @@
-//! A step in progress: a copy of the state that decisions write to, and the rules that preserve the changes of
-//! administrators.
+//! The working state for applying one object of a declarative configuration. Changes go to a copy of the state, and
+//! are merged with the manual changes of administrators.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::{Fields, Object, Run};
+use super::{ApplyRun, DesiredObject, Fields};
 use crate::crdt::{Dot, Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
@@ -25,8 +25,8 @@ pub(super) type NameSet = BTreeSet<String>;
 pub(super) struct Draft<'a> {
     /// The context with the state before the step.
     pub on: &'a Context<'a>,
-    pub run: &'a Run,
-    pub object: &'a Object,
+    pub run: &'a ApplyRun,
+    pub object: &'a DesiredObject,
     pub key: &'a str,
     /// Whether the step is only planned, so that slow work can be left out.
     pub is_plan: bool,
@@ -57,7 +57,7 @@ impl Draft<'_> {
     /// Makes a change, followed by its mark if it is a restriction.
     pub fn write(&mut self, change: Change) -> DraftResult {
         let mark = change.cell().filter(|cell| MARKED_COLLECTIONS.contains(&cell.collection)).map(AppliedMark::id);
-        let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated());
+        let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated_value());
         let replica = ReplicaId { node: self.state.identity.node, incarnation: self.state.identity.incarnation };
         let stamp = Hlc::at(self.state.read.wall);
         match &change {
@@ -66,9 +66,9 @@ impl Draft<'_> {
             _ => {}
         }
         if let Some(cell) = change.cell() {
-            self.state.note_aliases(cell);
-            self.state.note_settings(cell);
-            self.state.note_merge(cell);
+            self.state.update_user_name_index(cell);
+            self.state.update_settings_index(cell);
+            self.state.update_merge_index(cell);
         }
         self.changes.push(change);
         match mark {
@@ -83,24 +83,24 @@ impl Draft<'_> {
         (self.state, self.changes) = (self.on.state.clone(), Vec::new());
     }
 
-    pub fn note(&mut self, code: &'static str, subject: &str) {
+    pub fn add_note(&mut self, code: &'static str, subject: &str) {
         self.notes.push((code, subject.to_owned()));
     }
 
-    pub fn overwrites(&self) -> bool {
+    pub fn should_overwrite(&self) -> bool {
         enforce(Mutant::ApplyAlwaysOverwrites, self.run.overwrite)
     }
 
     /// Whether the step may lift the restriction in a cell.
-    pub fn may_lift(&self, collection: Collection, id: &str) -> bool {
-        self.overwrites() || self.state.is_restricted_by_apply(collection, id)
+    pub fn may_lift_restriction(&self, collection: Collection, id: &str) -> bool {
+        self.should_overwrite() || self.state.is_restricted_by_apply(collection, id)
     }
 
     /// Records the access that the files grant. Returns the part of it that an administrator has withdrawn, and the
     /// access that only an administrator has granted.
     pub fn merge_access(&mut self, wanted: &NameSet, current: &NameSet) -> (NameSet, NameSet) {
         let (mut withdrawn, mut added) = (NameSet::new(), NameSet::new());
-        if !self.overwrites() && !self.is_foreign {
+        if !self.should_overwrite() && !self.is_foreign {
             withdrawn = &(&self.record.granted | &self.record.withdrawn) - current;
             added = &(current - &self.record.granted) - wanted;
         }
@@ -118,9 +118,9 @@ impl Draft<'_> {
     ) -> DraftResult<T> {
         // Values that look the same in the files can differ in internal fields.
         let recorded =
-            self.record.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
+            self.record.last_applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
         let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
-        let is_forced = enforce(Mutant::ApplyReversesProtection, self.overwrites() || self.is_foreign);
+        let is_forced = enforce(Mutant::ApplyReversesProtection, self.should_overwrite() || self.is_foreign);
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
         let lifetime_s = self.state.access_ttl().as_secs();
         let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {
@@ -139,7 +139,7 @@ impl Draft<'_> {
                     // new, whereas the common part of both can be an empty list, which may lift a restriction.
                     (false, false) => "current_kept",
                 };
-                self.note(code, field);
+                self.add_note(code, field);
             }
         }
         if recorded.as_ref() != Some(wanted) && (applied.is_some() || stated == kept) {
@@ -160,9 +160,10 @@ impl Draft<'_> {
 
     /// Whether the wanted secret applies. It does not if an administrator has set a different one.
     pub fn accepts_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
-        if current.is_some_and(|current| current != wanted && !self.is_own_secret(key, current)) && !self.overwrites()
+        if current.is_some_and(|current| current != wanted && !self.is_own_secret(key, current))
+            && !self.should_overwrite()
         {
-            self.note("secret_rotated", key);
+            self.add_note("secret_rotated", key);
             return false;
         }
         if current != Some(wanted) {
@@ -174,12 +175,12 @@ impl Draft<'_> {
 
     /// Whether the configuration has set this secret.
     pub fn is_own_secret(&self, key: &str, secret: &[u8]) -> bool {
-        self.record.secrets.contains(&fingerprint(key, secret))
+        self.record.secrets.contains(&secret_fingerprint(key, secret))
     }
 
     pub fn record_secret(&mut self, key: &str, secret: &[u8]) {
         self.record.secrets.retain(|entry| entry.split(':').next() != Some(key));
-        self.record.secrets.insert(fingerprint(key, secret));
+        self.record.secrets.insert(secret_fingerprint(key, secret));
     }
 
     /// The value of a secret that the step has to store. Only a plan can do without it.
@@ -191,12 +192,12 @@ impl Draft<'_> {
     }
 }
 
-fn fingerprint(key: &str, secret: &[u8]) -> String {
+fn secret_fingerprint(key: &str, secret: &[u8]) -> String {
     format!("{key}:{}", blake3::hash(secret).to_hex())
 }
 
 /// The merge patch that sets the wanted fields and removes the removable others; `None` if they already match.
-pub(super) fn patch(wanted: &Fields, current: &Fields, is_removable: impl Fn(&str) -> bool) -> Option<Json> {
+pub(super) fn diff_as_patch(wanted: &Fields, current: &Fields, is_removable: impl Fn(&str) -> bool) -> Option<Json> {
     let mut patch = wanted.clone();
     let removed = current.keys().filter(|field| !wanted.contains_key(*field) && is_removable(field));
     patch.extend(removed.map(|field| (field.clone(), Json::Null)));
@@ -220,13 +221,13 @@ fn remove_other_members(patch: &mut Fields, current: &Fields) {
 }
 
 /// Reads a field that lists names.
-pub(super) fn names(fields: &Fields, field: &'static str) -> Result<NameSet, Invalid> {
+pub(super) fn read_name_set(fields: &Fields, field: &'static str) -> Result<NameSet, Invalid> {
     let list = fields.get(field).map_or(Ok(NameSet::new()), |list| serde_json::from_value(list.clone()));
     list.map_err(|_| Invalid::new(field, "must be a list of names, in brackets"))
 }
 
 /// A copy of the fields without those that are named.
-pub(super) fn without(fields: &Fields, names: &[&str]) -> Fields {
+pub(super) fn without_fields(fields: &Fields, names: &[&str]) -> Fields {
     let mut fields = fields.clone();
     fields.retain(|field, _| !names.contains(&field.as_str()));
     fields

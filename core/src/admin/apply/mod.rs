@@ -27,9 +27,9 @@ use crate::fault::Invalid;
 use crate::request::{Actor, AuditDetails, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, Permission, View};
 
-/// The most objects in one configuration.
+/// The maximum number of objects in one configuration.
 pub const MAX_OBJECTS: usize = 50_000;
-/// The most steps in one write.
+/// The maximum number of steps in one write.
 pub const MAX_BATCH_STEPS: usize = 100;
 /// The number of problems after which planning stops.
 pub const MAX_PROBLEMS: usize = 100;
@@ -45,7 +45,7 @@ pub type Fields = Map<String, Json>;
 
 /// One run of a configuration, and what it is allowed to do.
 #[derive(Clone, Debug)]
-pub struct Run {
+pub struct ApplyRun {
     /// The name of the configuration.
     pub configuration: String,
     /// The caller.
@@ -61,7 +61,7 @@ pub struct Run {
 }
 
 /// The desired state of one object.
-pub struct Object {
+pub struct DesiredObject {
     /// Its kind.
     pub kind: ObjectKind,
     /// Its name. A renamed user or group is found by any of its names.
@@ -108,7 +108,7 @@ pub struct FieldChange {
 
 /// The effect of a run on one object.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct PlanStep {
     /// The kind of the object.
     pub kind: ObjectKind,
     /// Its key.
@@ -125,7 +125,7 @@ pub struct Step {
 
 /// A reason why a configuration cannot be applied.
 #[derive(Clone, Debug)]
-pub struct Problem {
+pub struct ApplyProblem {
     /// The position of the object in the configuration; `None` if the files no longer name it.
     pub index: Option<usize>,
     /// The kind of the object.
@@ -140,9 +140,9 @@ pub struct Problem {
 #[derive(Debug, Default)]
 pub struct Plan {
     /// The steps that write something or have notes, in order, each with the position of its object.
-    pub steps: Vec<(Option<usize>, Step)>,
+    pub steps: Vec<(Option<usize>, PlanStep)>,
     /// The plan must not be applied unless this is empty.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<ApplyProblem>,
     /// The kinds of which so many objects would be disabled or deleted that the caller has to confirm it, each with
     /// that number and the number of objects that the configuration owns.
     pub mass_removals: Vec<(ObjectKind, usize, usize)>,
@@ -151,9 +151,9 @@ pub struct Plan {
 /// Applies consecutive steps of a plan in one write, or none of them.
 pub struct ApplySteps {
     /// The run that was planned.
-    pub run: Run,
+    pub run: ApplyRun,
     /// The objects, each with the digest of its step in the plan.
-    pub steps: Vec<(Object, String)>,
+    pub steps: Vec<(DesiredObject, String)>,
 }
 
 impl Action {
@@ -172,14 +172,14 @@ impl Action {
     }
 }
 
-impl Object {
+impl DesiredObject {
     /// An object without secrets, which needs no checks by the node.
-    pub fn new(kind: ObjectKind, name: &str, fields: Option<Fields>) -> Object {
-        Object { kind, name: name.to_owned(), fields, secrets: BTreeMap::new(), checked: Ok(None) }
+    pub fn new(kind: ObjectKind, name: &str, fields: Option<Fields>) -> DesiredObject {
+        DesiredObject { kind, name: name.to_owned(), fields, secrets: BTreeMap::new(), checked: Ok(None) }
     }
 }
 
-impl Run {
+impl ApplyRun {
     /// Checks the name of a configuration.
     ///
     /// # Errors
@@ -195,7 +195,7 @@ impl Run {
     }
 
     /// Whether the run takes over an object that has these other owners.
-    fn adopts(&self, owners: &BTreeMap<String, Ownership>) -> bool {
+    fn adopts_object(&self, owners: &BTreeMap<String, Ownership>) -> bool {
         self.adopt && (owners.is_empty() || self.overwrite)
     }
 
@@ -221,15 +221,15 @@ impl Decision for ApplySteps {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        let describe = |(object, digest): &(Object, String)| {
+        let describe = |(object, digest): &(DesiredObject, String)| {
             format!("{} {} {}", digest.split(':').next().unwrap_or_default(), object.kind.name(), object.name)
         };
         AuditDetails::from_iter([("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))])
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        Run::check_name(&self.run.configuration)?;
-        // A question receives only one password hash from the node.
+        ApplyRun::check_name(&self.run.configuration)?;
+        // A request receives only one password hash from the node.
         let passwords = self.steps.iter().filter(|(object, _)| users::has_password(object)).count();
         if self.steps.len() > MAX_BATCH_STEPS || passwords > 1 {
             let problem = format!("send at most {MAX_BATCH_STEPS} steps, and at most one user with a password");
@@ -237,7 +237,8 @@ impl Decision for ApplySteps {
         }
         let (mut state, mut changes) = (on.state.clone(), Vec::new());
         for (object, digest) in &self.steps {
-            let (step, after, written) = step::compute(&Context { state: &state, ..*on }, &self.run, object, false)?;
+            let (step, after, written) =
+                step::compute_step(&Context { state: &state, ..*on }, &self.run, object, false)?;
             if step.digest != *digest {
                 let name = &object.name;
                 let problem = format!("{name:?} has changed since the plan was made: run the command again");
@@ -249,3 +250,7 @@ impl Decision for ApplySteps {
         Ok(((), changes))
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{ApplyProblem as Problem, ApplyRun as Run, DesiredObject as Object, PlanStep as Step};

@@ -1,4 +1,4 @@
-//! Reads objects from the state, in the form that they have in the files.
+//! Reads apps, users and other objects from the state, in the format of declarative configuration files.
 
 use serde::Serialize;
 use serde_json::{Value as Json, json};
@@ -11,10 +11,10 @@ use crate::state::{
 };
 
 /// The key of the object that has this name, or that would be created with it.
-pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
+pub(super) fn object_key(state: &View, kind: ObjectKind, typed: &str) -> String {
     match kind {
         ObjectKind::User => {
-            state.find_named(typed).map_or_else(|| name::normalize_name(typed), |key| key.to_string())
+            state.find_by_username(typed).map_or_else(|| name::normalize_name(typed), |key| key.to_string())
         }
         ObjectKind::Group => state.group_key(typed).to_owned(),
         ObjectKind::Scope | ObjectKind::Settings | ObjectKind::App => typed.to_owned(),
@@ -28,11 +28,11 @@ pub(super) fn new_key(kind: ObjectKind, typed: &str) -> String {
 
 /// The identity of an object; `None` if it does not exist. Groups, scopes and the policies have an empty one, and
 /// creating them removes the ownership records for their name instead.
-pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<String> {
+pub(super) fn object_identity(state: &View, kind: ObjectKind, key: &str) -> Option<String> {
     match kind {
         ObjectKind::Scope => state.get::<Scope>(key).map(|_| String::new()),
         ObjectKind::Group => state.get::<Group>(key).map(|_| String::new()),
-        ObjectKind::Settings => settings::identity(state, key),
+        ObjectKind::Settings => settings::section_identity(state, key),
         ObjectKind::User => state.user(key).map(|user| user.sub.to_string()),
         ObjectKind::App => state.get::<Client>(key).map(|app| match app.creation {
             Some(creation) => format!("{:032x}", u128::from_be_bytes(creation)),
@@ -43,7 +43,7 @@ pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<Stri
 
 /// The names of the configurations that own the object with this key.
 pub fn managed_by(state: &View, kind: ObjectKind, key: &str) -> Vec<String> {
-    identity(state, kind, key).map(|it| state.owners(kind, key, &it).into_keys().collect()).unwrap_or_default()
+    object_identity(state, kind, key).map(|it| state.owners(kind, key, &it).into_keys().collect()).unwrap_or_default()
 }
 
 /// The existing objects that a configuration owns.
@@ -57,15 +57,15 @@ pub(super) fn owned_objects(state: &View, configuration: &str) -> impl Iterator<
 }
 
 /// The fields of an object, without secrets; `None` if it does not exist.
-pub(super) fn describe(state: &View, kind: ObjectKind, key: &str) -> Option<Fields> {
+pub(super) fn current_fields(state: &View, kind: ObjectKind, key: &str) -> Option<Fields> {
     match kind {
         ObjectKind::Scope => {
-            let mut fields = fields_of(state.get::<Scope>(key)?);
+            let mut fields = to_fields(state.get::<Scope>(key)?);
             fields.retain(|_, value| value.as_str() != Some(""));
             Some(fields)
         }
         ObjectKind::Group => state.get(key).map(group_fields),
-        ObjectKind::Settings => settings::describe(state, key),
+        ObjectKind::Settings => settings::current_fields(state, key),
         ObjectKind::User => {
             let user = state.user(key)?;
             let mut fields = profile_fields(user.profile);
@@ -74,7 +74,7 @@ pub(super) fn describe(state: &View, kind: ObjectKind, key: &str) -> Option<Fiel
             fields.extend(user.is_disabled.then(|| ("disabled".to_owned(), json!(true))));
             Some(fields)
         }
-        ObjectKind::App => apps::describe(state, key),
+        ObjectKind::App => apps::current_fields(state, key),
     }
 }
 
@@ -94,21 +94,21 @@ pub fn export(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)
         .chain(users.map(|(key, _)| (ObjectKind::User, key.to_string())))
         .chain(apps.map(|(key, _)| (ObjectKind::App, key.to_string())));
     keys.filter_map(move |(kind, key)| {
-        let mut fields = describe(state, kind, &key)?;
-        fields.remove(apps::CONFLICT);
+        let mut fields = current_fields(state, kind, &key)?;
+        fields.remove(apps::CONFLICT_FIELD);
         Some((kind, key, fields))
     })
 }
 
 pub(super) fn group_fields(group: &Group) -> Fields {
-    with_typed_claims(fields_of(group), group.claims.as_ref(), group.claim_types.as_ref())
+    with_typed_claims(to_fields(group), group.claims.as_ref(), group.claim_types.as_ref())
 }
 
 pub(super) fn profile_fields(profile: &Profile) -> Fields {
-    with_typed_claims(fields_of(profile), profile.claims.as_ref(), profile.claim_types.as_ref())
+    with_typed_claims(to_fields(profile), profile.claims.as_ref(), profile.claim_types.as_ref())
 }
 
-pub(super) fn fields_of(value: &impl Serialize) -> Fields {
+pub(super) fn to_fields(value: &impl Serialize) -> Fields {
     match json!(value) {
         Json::Object(fields) => fields,
         _ => Fields::new(),

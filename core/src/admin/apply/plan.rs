@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
-use super::draft::{NameSet, names};
-use super::objects::{describe, identity, key, owned_objects};
+use super::draft::{NameSet, read_name_set};
+use super::objects::{current_fields, object_identity, object_key, owned_objects};
 use super::settings::POLICIES;
-use super::{Action, Fields, MAX_OBJECTS, MAX_PROBLEMS, Object, Plan, Problem, Run, apps, step};
+use super::{Action, ApplyProblem, ApplyRun, DesiredObject, Fields, MAX_OBJECTS, MAX_PROBLEMS, Plan, apps, step};
 use crate::fault::Invalid;
 use crate::request::{Actor, Context, EarlyExit, Refusal};
 use crate::state::{ObjectKind, View};
@@ -15,41 +15,46 @@ use crate::state::{ObjectKind, View};
 /// The scopes that need no definition.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
 
-type Keys = BTreeSet<(ObjectKind, String)>;
+type ObjectKeys = BTreeSet<(ObjectKind, String)>;
 
 /// Computes what a run would do, without writing anything.
 ///
 /// # Errors
 /// If the configuration's name is invalid, or if it has too many objects.
-pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Refusal> {
-    Run::check_name(&run.configuration)?;
+pub fn plan(on: &Context<'_>, run: &ApplyRun, objects: &[DesiredObject]) -> Result<Plan, Refusal> {
+    ApplyRun::check_name(&run.configuration)?;
     if objects.len() > MAX_OBJECTS {
         return Err(Refusal::invalid("objects", format!("must contain at most {MAX_OBJECTS} entries")));
     }
-    let (mut plan, mut listed) = (Plan::default(), Keys::new());
-    let problem =
-        |index, object: &Object, refusal| Problem { index, kind: object.kind, name: object.name.clone(), refusal };
+    let (mut plan, mut listed) = (Plan::default(), ObjectKeys::new());
+    let problem = |index, object: &DesiredObject, refusal| ApplyProblem {
+        index,
+        kind: object.kind,
+        name: object.name.clone(),
+        refusal,
+    };
     let mut order = Vec::new();
     for (index, object) in objects.iter().enumerate() {
-        if listed.insert((object.kind, key(on.state, object.kind, &object.name))) {
+        if listed.insert((object.kind, object_key(on.state, object.kind, &object.name))) {
             order.push((Some(index), object));
         } else if plan.problems.len() < MAX_PROBLEMS {
             let text = "another entry names the same object, in another spelling or by a former name: remove one";
             plan.problems.push(problem(Some(index), object, Refusal::invalid("name", text)));
         }
     }
-    let owned: Keys = owned_objects(on.state, &run.configuration).collect();
-    let dropped: Keys = &owned - &listed;
-    let removals: Vec<Object> = dropped.iter().map(|(kind, key)| Object::new(*kind, key, None)).collect();
+    let owned: ObjectKeys = owned_objects(on.state, &run.configuration).collect();
+    let dropped: ObjectKeys = &owned - &listed;
+    let removals: Vec<DesiredObject> =
+        dropped.iter().map(|(kind, key)| DesiredObject::new(*kind, key, None)).collect();
     order.extend(removals.iter().map(|object| (None, object)));
-    order.sort_by_cached_key(|(_, object)| rank(on.state, run, object));
+    order.sort_by_cached_key(|(_, object)| step_order(on.state, run, object));
     let mut state = on.state.clone();
     for (index, object) in order {
         if plan.problems.len() >= MAX_PROBLEMS {
             break;
         }
         let references = check_references(&state, object, &listed, &dropped).map_err(EarlyExit::Refused);
-        match references.and_then(|()| step::compute(&Context { state: &state, ..*on }, run, object, true)) {
+        match references.and_then(|()| step::compute_step(&Context { state: &state, ..*on }, run, object, true)) {
             Ok((step, after, _)) => {
                 state = after;
                 plan.steps.extend((step.action != Action::None || !step.notes.is_empty()).then_some((index, step)));
@@ -66,9 +71,9 @@ pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Ref
 
 /// Objects are written before those that refer to them, and removed after them. Administrators are appointed before
 /// others lose the role, and apps are removed before others can take their URLs.
-fn rank(state: &View, run: &Run, object: &Object) -> u8 {
+fn step_order(state: &View, run: &ApplyRun, object: &DesiredObject) -> u8 {
     let is_administrator = |fields: &Fields| {
-        let groups = names(fields, "groups").unwrap_or_default();
+        let groups = read_name_set(fields, "groups").unwrap_or_default();
         fields.get("disabled") != Some(&Json::Bool(true))
             && groups.iter().any(|group| state.group_key(group) == state.admin_group())
     };
@@ -86,10 +91,10 @@ fn rank(state: &View, run: &Run, object: &Object) -> u8 {
 }
 
 /// The groups, users and scopes that an object's fields name, each with its field.
-fn references(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, ObjectKind, String)>, Invalid> {
+fn referenced_objects(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, ObjectKind, String)>, Invalid> {
     let scopes = fields.get("scope").and_then(Json::as_str).filter(|_| !fields.contains_key("mcp_resource"));
     let scopes = scopes.unwrap_or_default().split_whitespace().filter(|scope| !STANDARD_SCOPES.contains(scope));
-    let listed_in = |field, kind| names(fields, field).map(|names| (field, kind, names));
+    let listed_in = |field, kind| read_name_set(fields, field).map(|names| (field, kind, names));
     let lists: Vec<(&'static str, ObjectKind, NameSet)> = match kind {
         ObjectKind::User => vec![listed_in("groups", ObjectKind::Group)?],
         ObjectKind::App => vec![
@@ -109,21 +114,26 @@ fn references(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, Ob
 
 /// Each reference must name an object in the files, or an existing one that the run does not remove. The admin API
 /// allows references to undefined groups and scopes, so those that the object already has may stay.
-fn check_references(state: &View, object: &Object, listed: &Keys, dropped: &Keys) -> Result<(), Refusal> {
+fn check_references(
+    state: &View,
+    object: &DesiredObject,
+    listed: &ObjectKeys,
+    dropped: &ObjectKeys,
+) -> Result<(), Refusal> {
     let Some(fields) = &object.fields else { return Ok(()) };
     let stored = || {
-        let fields = describe(state, object.kind, &key(state, object.kind, &object.name));
-        fields.and_then(|fields| references(object.kind, &fields).ok()).unwrap_or_default()
+        let fields = current_fields(state, object.kind, &object_key(state, object.kind, &object.name));
+        fields.and_then(|fields| referenced_objects(object.kind, &fields).ok()).unwrap_or_default()
     };
     // The rule outlasts the disabling or deletion of its app, so reverting either does not add a reference.
     let is_in_rule = |group: &String| {
         let rules = state.app_rules(&object.name).into_iter().flatten();
         rules.flat_map(|rule| [&rule.groups, &rule.former_groups]).flatten().any(|groups| groups.contains(group))
     };
-    for (field, kind, name) in references(object.kind, fields)? {
-        let target = (kind, key(state, kind, &name));
+    for (field, kind, name) in referenced_objects(object.kind, fields)? {
+        let target = (kind, object_key(state, kind, &name));
         let is_known = || {
-            identity(state, kind, &target.1).is_some()
+            object_identity(state, kind, &target.1).is_some()
                 || stored().contains(&(field, kind, target.1.clone()))
                 || ((object.kind, kind) == (ObjectKind::App, ObjectKind::Group) && is_in_rule(&target.1))
         };
@@ -139,7 +149,7 @@ fn check_references(state: &View, object: &Object, listed: &Keys, dropped: &Keys
 }
 
 /// A run may remove a tenth of the objects of each kind, and always one, but never several that are all it owns.
-fn mass_removals(plan: &Plan, owned: &Keys, is_everything: bool) -> Vec<(ObjectKind, usize, usize)> {
+fn mass_removals(plan: &Plan, owned: &ObjectKeys, is_everything: bool) -> Vec<(ObjectKind, usize, usize)> {
     let mut removed = BTreeMap::<ObjectKind, usize>::new();
     for (_, step) in plan.steps.iter().filter(|(_, step)| matches!(step.action, Action::Disable | Action::Delete)) {
         *removed.entry(step.kind).or_default() += 1;

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::objects::{key, owned_objects};
+use super::objects::{object_key, owned_objects};
 use super::step::listed_record_id;
-use super::{MAX_BATCH_STEPS, Run};
+use super::{ApplyRun, MAX_BATCH_STEPS};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, View};
 
@@ -30,7 +30,7 @@ pub struct ReleaseSelection {
 impl ReleaseObjects {
     /// What the request would release in this state.
     pub fn select(&self, state: &View) -> ReleaseSelection {
-        let only = self.object.as_ref().map(|(kind, name)| (*kind, key(state, *kind, name)));
+        let only = self.object.as_ref().map(|(kind, name)| (*kind, object_key(state, *kind, name)));
         let mut all =
             owned_objects(state, &self.configuration).filter(|it| only.as_ref().is_none_or(|only| only == it));
         ReleaseSelection { objects: all.by_ref().take(MAX_BATCH_STEPS).collect(), has_more: all.next().is_some() }
@@ -54,7 +54,7 @@ impl Decision for ReleaseObjects {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<ReleaseSelection> {
         let name = &self.configuration;
-        Run::check_name(name)?;
+        ApplyRun::check_name(name)?;
         let released = self.select(on.state);
         if released.objects.is_empty() {
             let problem = format!(

@@ -1,4 +1,4 @@
-//! Applies a section of the cluster's settings.
+//! Applies a section of the cluster's settings from a declarative configuration.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::Fields;
 use super::draft::{Draft, DraftResult};
-use super::objects::fields_of;
+use super::objects::to_fields;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
 use crate::request::{Actor, Change, Refusal};
 use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
@@ -15,7 +15,7 @@ use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSe
 pub(super) const POLICIES: &str = "policies";
 
 /// The number of times that the section was removed; `None` if the cluster has no value for it.
-pub(super) fn identity(state: &View, key: &str) -> Option<String> {
+pub(super) fn section_identity(state: &View, key: &str) -> Option<String> {
     if key == POLICIES {
         return state.stored_policies().next().map(|_| String::new());
     }
@@ -30,12 +30,12 @@ fn is_managed_general(state: &View, name: &SectionName) -> bool {
         && !state.ownership_ids(ObjectKind::Settings, &name.to_string()).is_empty()
 }
 
-pub(super) fn describe(state: &View, key: &str) -> Option<Fields> {
+pub(super) fn current_fields(state: &View, key: &str) -> Option<Fields> {
     if key == POLICIES {
-        return identity(state, key).map(|_| fields_of(&state.cluster_policies()));
+        return section_identity(state, key).map(|_| to_fields(&state.cluster_policies()));
     }
     let name = SectionName::parse(key)?;
-    let values = fields_of(&without_secrets(&state.section(&name)?.settings).describe()).into_iter();
+    let values = to_fields(&without_secrets(&state.section(&name)?.settings).describe()).into_iter();
     let images = state.section_images(&name).into_iter();
     Some(values.chain(images.map(|(key, image)| (key.to_owned(), json!(STANDARD.encode(image))))).collect())
 }
@@ -47,7 +47,7 @@ fn without_secrets(settings: &SectionSettings) -> StoredSection {
     }
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
+pub(super) fn apply_section(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let object = draft.object;
     let mut update = match object.checked.clone()? {
         Some(update) => update,
@@ -57,7 +57,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let stored = update.based_on.clone().unwrap_or_default();
     let (stated, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
     let current = current.or_else(|| is_managed_general(&draft.state, &update.section).then(StoredSection::default));
-    let result = draft.reconcile(&stated, current.as_ref(), |it| fields_of(&it.describe()))?;
+    let result = draft.reconcile(&stated, current.as_ref(), |it| to_fields(&it.describe()))?;
     update.settings.values = result.settings.values;
     for (key, secret) in &object.secrets {
         let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
@@ -84,10 +84,10 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
         && !object.secrets.is_empty()
         && draft.state.section_permissions(draft.key).iter().any(|permission| token.check(*permission).is_err())
     {
-        draft.note("secrets_not_compared", "");
+        draft.add_note("secrets_not_compared", "");
     }
     if draft.state.is_overridden(&update.section) {
-        draft.note("overridden", "");
+        draft.add_note("overridden", "");
     }
     draft.decide(&SaveSettings { updates: vec![update], same_users: draft.run.same_users })
 }
@@ -96,9 +96,10 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let author = draft.run.actor.user().map(str::to_owned);
     let request = SetPolicies { values: json!(fields), replaces: true, author };
     let stored = |policies| ClusterPolicies { policies, since: Default::default(), author: None };
-    let current = identity(&draft.state, POLICIES).map(|_| stored(draft.state.cluster_policies()));
-    let result =
-        draft.reconcile(&stored(request.result(&draft.state)?), current.as_ref(), |it| fields_of(&it.policies))?;
+    let current = section_identity(&draft.state, POLICIES).map(|_| stored(draft.state.cluster_policies()));
+    let result = draft.reconcile(&stored(request.resulting_policies(&draft.state)?), current.as_ref(), |it| {
+        to_fields(&it.policies)
+    })?;
     draft.decide(&SetPolicies { values: json!(result.policies), ..request })
 }
 

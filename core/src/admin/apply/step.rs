@@ -1,12 +1,13 @@
-//! Computes the step for one object: ownership, the action, and the checks that apply to every kind.
+//! Computes how a declarative configuration changes one object: its ownership, the action to take, and the checks
+//! that apply to every kind of object.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, DraftResult, patch, without};
-use super::objects::{self, describe, identity};
-use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
+use super::draft::{Draft, DraftResult, diff_as_patch, without_fields};
+use super::objects::{self, current_fields, object_identity};
+use super::{Action, ApplyRun, DENIED_AT, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users};
 use crate::admin::authorize::permissions_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::config::MAX_ID_BYTES;
@@ -18,23 +19,23 @@ use crate::state::{
 };
 
 type Owners = BTreeMap<String, Ownership>;
-type Effect = (Action, Vec<FieldChange>);
+type StepEffect = (Action, Vec<FieldChange>);
 
-const NO_EFFECT: Effect = (Action::None, Vec::new());
+const NO_EFFECT: StepEffect = (Action::None, Vec::new());
 /// The identity in the second record of a renamed object, which is stored under the name that the files use. Deleting
 /// the object frees that name, and the record then keeps the files from creating the object again. No object has this
 /// identity, so the record confers no ownership.
 const LISTED_NAME: &str = "listed name";
 
 /// Returns the step, the state after it, and its changes.
-pub(super) fn compute(
+pub(super) fn compute_step(
     on: &Context<'_>,
-    run: &Run,
-    object: &Object,
+    run: &ApplyRun,
+    object: &DesiredObject,
     is_plan: bool,
-) -> DraftResult<(Step, View, Vec<Change>)> {
-    let (kind, key) = (object.kind, objects::key(on.state, object.kind, &object.name));
-    let identity = identity(on.state, kind, &key);
+) -> DraftResult<(PlanStep, View, Vec<Change>)> {
+    let (kind, key) = (object.kind, objects::object_key(on.state, object.kind, &object.name));
+    let identity = object_identity(on.state, kind, &key);
     let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
     let own = owners.get(&run.configuration);
     let own = mutate!(ApplyIgnoresOwner, own, { own.or(owners.values().next()) });
@@ -51,11 +52,13 @@ pub(super) fn compute(
         new_secrets: Vec::new(),
         notes: Vec::new(),
     };
-    let fields =
-        object.fields.as_ref().map(|it| without(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
+    let fields = object
+        .fields
+        .as_ref()
+        .map(|it| without_fields(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
     let (action, mut changes) = match &fields {
         _ if is_suspended(on.state, kind, &key) && (fields.is_some() || !run.delete) => {
-            draft.note("suspended", "");
+            draft.add_note("suspended", "");
             NO_EFFECT
         }
         Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
@@ -71,7 +74,7 @@ pub(super) fn compute(
     let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
     let hash = blake3::hash(json!([kind.name(), key, identity, shown]).to_string().as_bytes());
     let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
-    let step = Step { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
+    let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
     Ok((step, draft.state, draft.changes))
 }
 
@@ -91,27 +94,29 @@ impl Draft<'_> {
         Ownership::id(self.object.kind, self.key, &self.run.configuration)
     }
 
-    fn create(&mut self, fields: &Fields) -> DraftResult<Effect> {
+    fn create(&mut self, fields: &Fields) -> DraftResult<StepEffect> {
         // Deleting with a configuration removes its record, and marks the status of an app.
         let has_record = self.state.value(Ownership::COLLECTION, &self.record_id()).is_some();
         let is_deleted_app = self.object.kind == ObjectKind::App && self.state.is_denied(status::CLIENTS, self.key);
-        if (has_record && !self.overwrites()) || (is_deleted_app && !self.may_lift(status::CLIENTS, self.key)) {
-            self.note("deleted", "");
+        if (has_record && !self.should_overwrite())
+            || (is_deleted_app && !self.may_lift_restriction(status::CLIENTS, self.key))
+        {
+            self.add_note("deleted", "");
             return Ok(NO_EFFECT);
         }
         self.set_fields(fields, None)?;
         // Settings that equal the defaults are not stored.
-        if identity(&self.state, self.object.kind, self.key).is_none() {
+        if object_identity(&self.state, self.object.kind, self.key).is_none() {
             self.reset();
             return Ok(NO_EFFECT);
         }
         self.take_ownership()?;
         self.new_secrets = self.object.secrets.keys().cloned().collect();
-        Ok((Action::Create, self.difference(&Fields::new(), fields)))
+        Ok((Action::Create, self.diff_fields(&Fields::new(), fields)))
     }
 
-    fn update(&mut self, fields: &Fields, owners: &Owners) -> DraftResult<Effect> {
-        let before = describe(&self.state, self.object.kind, self.key).unwrap_or_default();
+    fn update(&mut self, fields: &Fields, owners: &Owners) -> DraftResult<StepEffect> {
+        let before = current_fields(&self.state, self.object.kind, self.key).unwrap_or_default();
         let recorded = self.record.clone();
         self.record.listed_as =
             Some(objects::new_key(self.object.kind, &self.object.name)).filter(|it| it != self.key);
@@ -133,7 +138,7 @@ impl Draft<'_> {
             self.store_record()?;
             return Ok((if changes.is_empty() { Action::Record } else { Action::Update }, changes));
         }
-        if self.run.adopts(owners) {
+        if self.run.adopts_object(owners) {
             self.take_ownership()?;
             return Ok((Action::Adopt, changes));
         }
@@ -157,34 +162,35 @@ impl Draft<'_> {
         let secrets: &[&str] = match kind {
             ObjectKind::User => &["password", "password_hash"],
             ObjectKind::App => &["client_secret"],
-            ObjectKind::Settings => return settings::set(self, fields),
+            ObjectKind::Settings => return settings::apply_section(self, fields),
             ObjectKind::Scope | ObjectKind::Group => &[],
         };
         if let Some(key) = self.object.secrets.keys().find(|key| !secrets.contains(&key.as_str())) {
             return Err(Invalid::new(key.clone(), "unknown field; check the spelling of its name").into());
         }
         self.object.checked.clone()?;
-        let replacement = || before.map_or(Some(json!(fields)), |before| patch(fields, before, |_| true));
+        let replacement = || before.map_or(Some(json!(fields)), |before| diff_as_patch(fields, before, |_| true));
         match kind {
-            ObjectKind::User => users::set(self, fields, before),
-            ObjectKind::App => apps::set(self, fields),
-            ObjectKind::Group => users::set_group(self, fields, before),
-            _ => replacement().map_or(Ok(()), |fields| self.decide(&PutItem { kind: scopes(), id: name, fields })),
+            ObjectKind::User => users::apply_user(self, fields, before),
+            ObjectKind::App => apps::apply_app(self, fields),
+            ObjectKind::Group => users::apply_group(self, fields, before),
+            _ => replacement()
+                .map_or(Ok(()), |fields| self.decide(&PutItem { kind: scope_collection(), id: name, fields })),
         }
     }
 
-    fn remove(&mut self, owners: &Owners) -> DraftResult<Effect> {
+    fn remove(&mut self, owners: &Owners) -> DraftResult<StepEffect> {
         let (kind, name) = (self.object.kind, self.key.to_owned());
         if trigger(Mutant::ApplyRemovesShared, owners.len() > 1) {
             self.write(Change::remove::<Ownership>(&self.record_id()))?;
             return Ok((Action::Release, Vec::new()));
         }
         if !self.run.delete {
-            let before = describe(&self.state, kind, self.key).unwrap_or_default();
+            let before = current_fields(&self.state, kind, self.key).unwrap_or_default();
             match kind {
                 ObjectKind::User => users::set_disabled(self, true)?,
-                ObjectKind::App => apps::disable(self)?,
-                ObjectKind::Scope | ObjectKind::Group | ObjectKind::Settings => self.note("not_deleted", ""),
+                ObjectKind::App => apps::disable_app(self)?,
+                ObjectKind::Scope | ObjectKind::Group | ObjectKind::Settings => self.add_note("not_deleted", ""),
             }
             let action = if self.changes.is_empty() { Action::None } else { Action::Disable };
             return Ok((action, self.changes_since(&before)));
@@ -194,10 +200,10 @@ impl Draft<'_> {
             kind => kind == ObjectKind::App && apps::is_restricted_by_administrator(self),
         };
         match kind {
-            ObjectKind::Scope => self.decide(&RemoveItem { kind: scopes(), id: name })?,
+            ObjectKind::Scope => self.decide(&RemoveItem { kind: scope_collection(), id: name })?,
             // The remaining memberships belong to administrators or to other configurations.
-            ObjectKind::Group if !self.overwrites() && has_member(&self.state, self.key, |_| true) => {
-                self.note("has_members", "");
+            ObjectKind::Group if !self.should_overwrite() && has_member(&self.state, self.key, |_| true) => {
+                self.add_note("has_members", "");
                 return Ok(NO_EFFECT);
             }
             ObjectKind::Group => self.decide(&DeleteGroup { name })?,
@@ -206,7 +212,7 @@ impl Draft<'_> {
             ObjectKind::App => self.decide(&DeleteClient { id: name })?,
         }
         // A remaining record keeps the files from creating the object again, which would lift the restriction.
-        if !is_restricted || self.overwrites() {
+        if !is_restricted || self.should_overwrite() {
             self.store_record()?;
         }
         Ok((Action::Delete, Vec::new()))
@@ -225,7 +231,7 @@ impl Draft<'_> {
     /// Writes the ownership records, or removes them if the object no longer exists.
     pub(super) fn store_record(&mut self) -> DraftResult {
         let (kind, run, before) = (self.object.kind, self.run, self.on.state);
-        let identity = identity(&self.state, kind, self.key);
+        let identity = object_identity(&self.state, kind, self.key);
         self.record.applied.get_or_insert_default();
         let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);
         let former = listed_record_id(before, kind, self.key, &run.configuration);
@@ -249,10 +255,10 @@ impl Draft<'_> {
         if self.changes.is_empty() {
             return Vec::new();
         }
-        self.difference(before, &describe(&self.state, self.object.kind, self.key).unwrap_or_default())
+        self.diff_fields(before, &current_fields(&self.state, self.object.kind, self.key).unwrap_or_default())
     }
 
-    fn difference(&self, before: &Fields, after: &Fields) -> Vec<FieldChange> {
+    fn diff_fields(&self, before: &Fields, after: &Fields) -> Vec<FieldChange> {
         let mut fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         fields.retain(|field| before.get(*field) != after.get(*field));
         fields.extend(&self.new_secrets);
@@ -313,6 +319,6 @@ fn has_member(state: &View, group: &str, condition: impl Fn(&str) -> bool) -> bo
     all.any(|(user, _)| state.is_member(user, group) && condition(user))
 }
 
-fn scopes() -> &'static CollectionInfo {
-    CollectionInfo::of(Scope::COLLECTION).expect("scopes are in the table of collections")
+fn scope_collection() -> &'static CollectionInfo {
+    CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table of collections")
 }

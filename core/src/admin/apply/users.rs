@@ -1,22 +1,22 @@
-//! Applies a group, or a user with their profile, group memberships and status.
+//! Applies groups and users from a declarative configuration, including each user's profile, memberships and status.
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, DraftResult, NameSet, names, patch, without};
-use super::objects::{group_fields, identity, profile_fields};
-use super::{DENIED_AT, FieldChange, Fields, Object, apps};
+use super::draft::{Draft, DraftResult, NameSet, diff_as_patch, read_name_set, without_fields};
+use super::objects::{group_fields, object_identity, profile_fields};
+use super::{DENIED_AT, DesiredObject, FieldChange, Fields, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::{AppDenial, CollectionValue, Group, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
-pub(super) fn has_password(object: &Object) -> bool {
+pub(super) fn has_password(object: &DesiredObject) -> bool {
     object.kind == ObjectKind::User && object.secrets.contains_key("password")
 }
 
-pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
-    let profile = without(fields, &["groups", "disabled"]);
+pub(super) fn apply_user(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
+    let profile = without_fields(fields, &["groups", "disabled"]);
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
     let (stated, current) = (apply_json_patch("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
@@ -29,28 +29,28 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
     let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show)?);
     let wanted = if result == show(&stated) { &profile } else { &result };
     match before {
-        None => add(draft, &profile)?,
+        None => create_user(draft, &profile)?,
         // Users edit their own profiles, so a field is removed only if the files have set it.
         Some(before) => {
-            if let Some(profile) = patch(wanted, before, |field| draft.record.fields.contains(field)) {
+            if let Some(profile) = diff_as_patch(wanted, before, |field| draft.record.fields.contains(field)) {
                 draft.decide(&EditUser { name: draft.key.to_owned(), profile, password: None })?;
             }
         }
     }
     draft.record.fields = profile.keys().cloned().collect();
-    set_groups(draft, &names(fields, "groups")?)?;
+    set_groups(draft, &read_name_set(fields, "groups")?)?;
     set_disabled(draft, disabled)
 }
 
-pub(super) fn set_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
+pub(super) fn apply_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
     let stated: Group = apply_json_patch("group", json!({}), &json!(fields))?;
     let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields)?;
     let wanted = if result == stated { fields.clone() } else { group_fields(&result) };
-    let fields = before.map_or(Some(json!(wanted)), |before| patch(&wanted, before, |_| true));
+    let fields = before.map_or(Some(json!(wanted)), |before| diff_as_patch(&wanted, before, |_| true));
     fields.map_or(Ok(()), |fields| draft.decide(&EditGroup { name: draft.key.to_owned(), fields }))
 }
 
-fn add(draft: &mut Draft<'_>, profile: &Fields) -> DraftResult {
+fn create_user(draft: &mut Draft<'_>, profile: &Fields) -> DraftResult {
     let plain = draft.required_secret("password")?.map(|password| zeroize::Zeroizing::new(password.to_owned()));
     let hash = draft.required_secret("password_hash")?.map(|hash| Password::Hash(hash.to_owned()));
     // A plan checks the password without hashing it.
@@ -75,8 +75,8 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     mutate!(ApplyRestoresMembership, {
         withdrawn.clear();
     });
-    missing.union(&withdrawn).for_each(|group| draft.note("membership_removed", group));
-    added.iter().for_each(|group| draft.note("membership_added", group));
+    missing.union(&withdrawn).for_each(|group| draft.add_note("membership_removed", group));
+    added.iter().for_each(|group| draft.add_note("membership_added", group));
     let result = &(&wanted - &withdrawn) | &added;
     for group in result.symmetric_difference(&current) {
         let (user, belongs) = (draft.key.to_owned(), result.contains(group));
@@ -84,7 +84,7 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     }
     for group in wanted.difference(&withdrawn) {
         if draft.state.confers_role(group) && draft.state.withholds_role(draft.key, group) {
-            draft.note("role_withheld", group);
+            draft.add_note("role_withheld", group);
         }
     }
     Ok(())
@@ -97,11 +97,11 @@ pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> DraftResult<Option<Field
     let (Some(fields), Some(sub)) = (&object.fields, draft.state.user(user).map(|user| user.sub)) else {
         return Ok(None);
     };
-    let mut missing = names(fields, DENIED_AT)?;
+    let mut missing = read_name_set(fields, DENIED_AT)?;
     missing.retain(|app| {
-        let owners =
-            identity(&draft.state, ObjectKind::App, app).map(|it| draft.state.owners(ObjectKind::App, app, &it));
-        owners.is_some_and(|owners| owners.contains_key(&run.configuration) || run.adopts(&owners))
+        let owners = object_identity(&draft.state, ObjectKind::App, app)
+            .map(|it| draft.state.owners(ObjectKind::App, app, &it));
+        owners.is_some_and(|owners| owners.contains_key(&run.configuration) || run.adopts_object(&owners))
             && draft.state.value(AppDenial::COLLECTION, &AppDenial::id(sub, app)).is_none()
     });
     missing.iter().try_for_each(|app| apps::set_denial(draft, user, app, true))?;
@@ -116,10 +116,10 @@ pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> DraftResult<Option<Field
 pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
     let (state, key) = (&draft.state, draft.key);
     let Some(user) = state.user(key) else { return false };
-    let is_manual = |app: &str| !draft.may_lift(AppDenial::COLLECTION, &AppDenial::id(user.sub, app));
-    (state.is_denied(status::USERS, key) && !draft.may_lift(status::USERS, key))
+    let is_manual = |app: &str| !draft.may_lift_restriction(AppDenial::COLLECTION, &AppDenial::id(user.sub, app));
+    (state.is_denied(status::USERS, key) && !draft.may_lift_restriction(status::USERS, key))
         || !draft.record.granted.is_subset(&state.groups_of(key).map(str::to_owned).collect())
-        || state.denials_of(user.sub).any(is_manual)
+        || state.denied_clients(user.sub).any(is_manual)
         || state.offboarding_schedule(key).is_some()
 }
 
@@ -127,8 +127,8 @@ pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> DraftResult
     if draft.state.is_denied(status::USERS, draft.key) == disabled {
         return Ok(());
     }
-    if !disabled && !draft.may_lift(status::USERS, draft.key) {
-        draft.note("disabled", "");
+    if !disabled && !draft.may_lift_restriction(status::USERS, draft.key) {
+        draft.add_note("disabled", "");
         return Ok(());
     }
     draft.decide(&SetDisabled { name: draft.key.to_owned(), disabled })

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::groups::Target;
-use super::{AppRecord, Consequence, ImportPass, Problem, check_same_mapping, name_taken, subject_in_use};
+use super::groups::GroupTarget;
+use super::{AppRecord, Consequence, ImportPass, RecordProblem, check_same_mapping, name_taken, subject_in_use};
 use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
@@ -15,7 +15,7 @@ use crate::request::{Change, Context, EarlyExit, Refusal};
 use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, View};
 
 /// The kind of an app's marker.
-pub(super) const KIND: &str = "app";
+pub(super) const MARKER_KIND: &str = "app";
 
 /// The stored secret for a hash of the form `{SHA256}BASE64`, which is how client secrets are hashed here.
 fn native_secret(hash: &str, client: &Client) -> Option<ClientSecret> {
@@ -48,27 +48,32 @@ impl<'a> ImportPass<'a> {
             let first_change = self.changes.len();
             let outcome = self.add_app(app, &Context { state: &state, ..*self.on });
             apply(&mut state, &self.changes[first_change..], Hlc::at(self.on.now.wall));
-            self.check(&app.location, &app.client_id, outcome);
+            self.report_if_failed(&app.location, &app.client_id, outcome);
         }
     }
 
-    fn add_app(&mut self, app: &'a AppRecord, on: &Context<'_>) -> Result<(), Problem> {
+    fn add_app(&mut self, app: &'a AppRecord, on: &Context<'_>) -> Result<(), RecordProblem> {
         let (options, former_id) = (self.options, app.client_id.as_str());
         if options.apps.skip.contains(former_id) {
             self.report.apps.skipped += 1;
             return Ok(());
         }
-        if options.has_marker(self.on.state, KIND, former_id) {
+        if options.has_marker(self.on.state, MARKER_KIND, former_id) {
             self.report.apps.already_imported += 1;
             let mapped = options.apps.map.get(former_id).map(String::as_str);
-            return check_same_mapping(KIND, mapped, options.imported_as(self.on.state, KIND, former_id));
+            return check_same_mapping(
+                MARKER_KIND,
+                mapped,
+                options.imported_as(self.on.state, MARKER_KIND, former_id),
+            );
         }
-        let (id, client) = (options.apps.mapped(former_id), new_client(&app.profile)?);
+        let (id, client) = (options.apps.local_name(former_id), new_client(&app.profile)?);
         if self.on.state.subject_use(id).is_some() {
             return Err(subject_in_use(id));
         }
         let mut consequences = Vec::new();
-        let groups = app.groups.as_ref().map(|groups| self.admitted(groups, &mut consequences)).transpose()?;
+        let groups =
+            app.groups.as_ref().map(|groups| self.allowed_group_keys(groups, &mut consequences)).transpose()?;
         consequences.extend(groups.as_ref().filter(|keys| keys.is_empty()).map(|_| Consequence::AppAdmitsNobody));
         let groups = mutate!(ImportOpensApp, groups, { groups.filter(|keys| !keys.is_empty()) });
         // Both fields are stated, so that nothing remains of the rule of a deleted app with this ID.
@@ -78,12 +83,12 @@ impl<'a> ImportPass<'a> {
         let given = ClientOptions { id: Some(id.to_owned()), secret, rule };
         let mut changes = match clients::create(on, &client, &given) {
             Ok((_, changes)) => changes,
-            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken(KIND, id)),
+            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken(MARKER_KIND, id)),
             Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
                 return Err(refusal.into());
             }
             Err(EarlyExit::Work(_)) => {
-                return Err(Problem("this app cannot be imported: skip it, and add it later".into()));
+                return Err(RecordProblem("this app cannot be imported: skip it, and add it later".into()));
             }
         };
         if has_secret && given.secret.is_none() {
@@ -91,25 +96,25 @@ impl<'a> ImportPass<'a> {
             consequences.extend(lost.map(|why| Consequence::SecretLost(why.problem)));
         }
         self.changes.extend(changes);
-        self.mark(KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
+        self.write_marker(MARKER_KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
         self.report.apps.created += 1;
-        self.notify(&app.location, id, consequences);
+        self.add_notices(&app.location, id, consequences);
         Ok(())
     }
 
     /// The keys of the groups that an app's rule names.
-    fn admitted(
+    fn allowed_group_keys(
         &mut self,
         groups: &'a BTreeSet<String>,
         consequences: &mut Vec<Consequence>,
-    ) -> Result<BTreeSet<String>, Problem> {
+    ) -> Result<BTreeSet<String>, RecordProblem> {
         let mut keys = BTreeSet::new();
         for group in groups {
-            match self.target(group)? {
-                Target::Group(key) => keys.extend([key]),
-                Target::WithheldRole(key) => consequences.push(Consequence::RoleNotAdmitted(key)),
-                Target::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
-                Target::None => {}
+            match self.resolve_group(group)? {
+                GroupTarget::Group(key) => keys.extend([key]),
+                GroupTarget::WithheldRole(key) => consequences.push(Consequence::RoleNotAdmitted(key)),
+                GroupTarget::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
+                GroupTarget::None => {}
             }
         }
         Ok(keys)
@@ -122,7 +127,7 @@ impl<'a> ImportPass<'a> {
         app: &AppRecord,
         id: &str,
         changes: &mut Vec<Change>,
-    ) -> Result<Option<Invalid>, Problem> {
+    ) -> Result<Option<Invalid>, RecordProblem> {
         let Some(hash) = &app.secret_hash else {
             let unusable = app.secret.as_ref().and_then(|secret| clients::hash_custom_secret(secret).err());
             return Ok(Some(match unusable {

@@ -48,21 +48,22 @@ fn earlier_location<'a>(seen: &'a mut FirstLocations, value: String, location: &
     }
 }
 
-fn duplicate_error(what: &str, name: &str, first: &str) -> String {
-    format!("the {what} {name:?} also occurs in {first}: remove or rename one of the two records")
+fn duplicate_error(kind: &str, name: &str, first: &str) -> String {
+    format!("the {kind} {name:?} also occurs in {first}: remove or rename one of the two records")
 }
 
 impl NameIndex {
     /// Adds a record by its name in the source, and by its name here unless it is skipped.
-    fn add(&mut self, what: &str, name: &str, here: Option<String>, location: &str) -> Option<String> {
+    fn add_record(&mut self, kind: &str, name: &str, local_name: Option<String>, location: &str) -> Option<String> {
         if let Some(first) = earlier_location(&mut self.listed, name.to_owned(), location) {
-            return here.map(|_| duplicate_error(what, name, first));
+            return local_name.map(|_| duplicate_error(kind, name, first));
         }
-        let here = here?;
-        earlier_location(&mut self.assigned, here.clone(), location).map(|first| duplicate_error(what, &here, first))
+        let local_name = local_name?;
+        earlier_location(&mut self.assigned, local_name.clone(), location)
+            .map(|first| duplicate_error(kind, &local_name, first))
     }
 
-    fn refer<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, location: &str) {
+    fn add_references<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, location: &str) {
         for name in names {
             if !self.referenced.contains_key(name) {
                 self.referenced.insert(name.clone(), location.to_owned());
@@ -71,12 +72,12 @@ impl NameIndex {
     }
 
     /// The references and options that name no listed record.
-    fn unmatched(&self, what: &str, selection: &Selection) -> Vec<RecordError> {
+    fn unresolved_name_errors(&self, kind: &str, selection: &Selection) -> Vec<RecordError> {
         let references = self.referenced.iter().map(|(name, location)| (name, location.clone()));
-        let mapped = selection.map.keys().map(|name| (name, format!("--map-{what}")));
-        let skipped = selection.skip.iter().map(|name| (name, format!("--skip-{what}")));
+        let mapped = selection.map.keys().map(|name| (name, format!("--map-{kind}")));
+        let skipped = selection.skip.iter().map(|name| (name, format!("--skip-{kind}")));
         let all = references.chain(mapped).chain(skipped).filter(|(name, _)| !self.listed.contains_key(*name));
-        let message = |name| format!("the import contains no {what} {name:?}: check the spelling");
+        let message = |name| format!("the import contains no {kind} {name:?}: check the spelling");
         all.map(|(name, location)| RecordError { location, message: message(name) }).collect()
     }
 }
@@ -102,49 +103,52 @@ impl<'a> ConsistencyChecker<'a> {
         let Options { groups, apps, .. } = self.options;
         for (name, _) in &records.scopes {
             let error = (!self.scopes.insert(name.clone())).then(|| duplicate_error("scope", name, "scopes"));
-            self.report("scopes", error);
+            self.report_error("scopes", error);
         }
         for group in &records.groups {
             let (name, location) = (&group.name, &group.location);
-            let here = (!groups.skip.contains(name)).then(|| groups.mapped(name).to_owned());
+            let local_name = (!groups.skip.contains(name)).then(|| groups.local_name(name).to_owned());
             // Groups that are all mapped to one name are merged.
             let is_unmapped = |name: &String| !groups.map.contains_key(name) && !groups.skip.contains(name);
-            let clashes = |here: &String| is_unmapped(here) && self.groups.listed.contains_key(here);
-            if let Some(merged) = here.as_ref().filter(|here| !is_unmapped(name) && !clashes(here)) {
+            let clashes =
+                |local_name: &String| is_unmapped(local_name) && self.groups.listed.contains_key(local_name);
+            if let Some(merged) = local_name.as_ref().filter(|local_name| !is_unmapped(name) && !clashes(local_name))
+            {
                 self.groups.assigned.remove(merged);
             }
-            let error = self.groups.add("group", name, here, location);
-            self.report(location, error);
+            let error = self.groups.add_record("group", name, local_name, location);
+            self.report_error(location, error);
         }
         records.users.iter().for_each(|user| self.add_user(user));
         for app in &records.apps {
-            let here = (!apps.skip.contains(&app.client_id)).then(|| apps.mapped(&app.client_id).to_owned());
-            if here.is_some() {
-                self.groups.refer(app.groups.iter().flatten(), &app.location);
+            let local_name =
+                (!apps.skip.contains(&app.client_id)).then(|| apps.local_name(&app.client_id).to_owned());
+            if local_name.is_some() {
+                self.groups.add_references(app.groups.iter().flatten(), &app.location);
             }
-            let error = self.apps.add("app", &app.client_id, here, &app.location);
-            self.report(&app.location, error);
+            let error = self.apps.add_record("app", &app.client_id, local_name, &app.location);
+            self.report_error(&app.location, error);
         }
     }
 
     fn add_user(&mut self, user: &UserRecord) {
         let location = &user.location;
-        let here = self.options.username(&user.name).map(normalize_name);
-        let is_skipped = here.is_none();
-        let error = self.users.add("user", &self.options.user_key(&user.name), here, location);
-        self.report(location, error);
+        let local_name = self.options.username(&user.name).map(normalize_name);
+        let is_skipped = local_name.is_none();
+        let error = self.users.add_record("user", &self.options.user_key(&user.name), local_name, location);
+        self.report_error(location, error);
         if is_skipped {
             return;
         }
-        self.groups.refer(&user.groups, location);
-        self.apps.refer(user.denied_apps.iter().chain(user.app_subjects.keys()), location);
+        self.groups.add_references(&user.groups, location);
+        self.apps.add_references(user.denied_apps.iter().chain(user.app_subjects.keys()), location);
         let subjects = user.sub.iter().chain(user.app_subjects.values()).map(|sub| SubjectOwner::id(sub));
         for sub in subjects.collect::<BTreeSet<_>>() {
             let first = earlier_location(&mut self.subjects, sub.clone(), location);
             let error = first.map(|first| {
                 format!("the subject identifier {sub:?} also occurs in {first}: skip one user with --skip-user")
             });
-            self.report(location, error);
+            self.report_error(location, error);
         }
         for passkey in &user.passkeys {
             let first = earlier_location(
@@ -153,7 +157,7 @@ impl<'a> ConsistencyChecker<'a> {
                 location,
             );
             let error = first.map(|first| format!("a passkey also occurs in {first}: remove one of the two"));
-            self.report(location, error);
+            self.report_error(location, error);
         }
         let Some(email) = user.profile["email"].as_str() else { return };
         let count = self.emails.entry(normalize_name(email)).or_default();
@@ -161,10 +165,10 @@ impl<'a> ConsistencyChecker<'a> {
         let error = (*count == MAX_IMPORT_SHARED_EMAIL + 1).then(|| {
             format!("more than {MAX_IMPORT_SHARED_EMAIL} users have the email address {email:?}: remove it from them")
         });
-        self.report(location, error);
+        self.report_error(location, error);
     }
 
-    fn report(&mut self, location: &str, error: Option<String>) {
+    fn report_error(&mut self, location: &str, error: Option<String>) {
         self.errors.extend(error.map(|message| RecordError { location: location.to_owned(), message }));
     }
 
@@ -177,9 +181,9 @@ impl<'a> ConsistencyChecker<'a> {
             }
         }
         if is_complete {
-            self.errors.extend(self.users.unmatched("user", &self.options.users));
-            self.errors.extend(self.groups.unmatched("group", &self.options.groups));
-            self.errors.extend(self.apps.unmatched("app", &self.options.apps));
+            self.errors.extend(self.users.unresolved_name_errors("user", &self.options.users));
+            self.errors.extend(self.groups.unresolved_name_errors("group", &self.options.groups));
+            self.errors.extend(self.apps.unresolved_name_errors("app", &self.options.apps));
         }
         self.errors
     }

@@ -3,10 +3,10 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-use super::{Consequence, ImportPass, PasskeyRecord, Problem, TotpRecord, UserRecord};
+use super::{Consequence, ImportPass, PasskeyRecord, RecordProblem, TotpRecord, UserRecord};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
-use crate::login::imported::{self, Passkeys, SourcePasskey, SourceTotp};
+use crate::login::imported::{self, ImportedPasskeys, SourcePasskey, SourceTotp};
 use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{Capability, Credential, FactorResets, Profile, Sub};
@@ -38,25 +38,25 @@ fn source_passkey(passkey: &PasskeyRecord) -> SourcePasskey<'_> {
 }
 
 impl ImportPass<'_> {
-    pub(super) fn credentials(
+    pub(super) fn import_credentials(
         &mut self,
         position: usize,
         user: &UserRecord,
         name: &str,
         (sub, profile): (Sub, &Profile),
         consequences: &mut Vec<Consequence>,
-    ) -> Result<Credentials, Problem> {
+    ) -> Result<Credentials, RecordProblem> {
         if user.password.is_some() && user.password_hash.is_some() {
             return Err(Invalid::new("password", "set either password or password_hash, not both").into());
         }
         let mut changes = Vec::new();
         let mut has_authenticator = false;
-        match user.totp.as_ref().map(|totp| imported::authenticator(self.on, name, sub, source_totp(totp))) {
+        match user.totp.as_ref().map(|totp| imported::import_authenticator(self.on, name, sub, source_totp(totp))) {
             Some(Ok(authenticator)) => (changes, has_authenticator) = (authenticator, true),
             Some(Err(why)) => consequences.push(Consequence::AuthenticatorLost(why.problem)),
             None => {}
         }
-        let passkeys = self.passkeys(user, name, sub)?;
+        let passkeys = self.import_passkeys(user, name, sub)?;
         consequences.extend(passkeys.skipped.into_iter().map(|(_, why)| Consequence::PasskeyLost(why.problem)));
         consequences.dedup();
         changes.extend(passkeys.changes);
@@ -88,7 +88,7 @@ impl ImportPass<'_> {
             }
             return Ok(Credentials { changes, needs_link: true });
         }
-        match self.password(position, user, name, (sub, profile))? {
+        match self.import_password(position, user, name, (sub, profile))? {
             Ok(password) => changes.extend(password),
             Err(why) => consequences.push(Consequence::PasswordLost(why.problem)),
         }
@@ -97,28 +97,33 @@ impl ImportPass<'_> {
         Ok(Credentials { changes, needs_link: false })
     }
 
-    fn passkeys(&self, user: &UserRecord, name: &str, sub: Sub) -> Result<Passkeys, Problem> {
+    fn import_passkeys(&self, user: &UserRecord, name: &str, sub: Sub) -> Result<ImportedPasskeys, RecordProblem> {
         // A passkey would sign the user in without the link.
         if user.needs_link.is_some() {
-            return Ok(Passkeys::default());
+            return Ok(ImportedPasskeys::default());
         }
         let decode =
             |passkey: &PasskeyRecord| URL_SAFE_NO_PAD.decode(passkey.credential_id.trim_end_matches('=')).ok();
         if let Some(known) = user.passkeys.iter().filter_map(decode).find_map(|id| self.on.state.passkey(&id)) {
             let owner = self.on.state.user_name(&known.owner);
-            return Err(Problem(format!("a passkey already belongs to the user {owner:?}: skip this record")));
+            return Err(RecordProblem(format!("a passkey already belongs to the user {owner:?}: skip this record")));
         }
-        Ok(imported::passkeys(self.on, name, sub, &user.passkeys.iter().map(source_passkey).collect::<Vec<_>>()))
+        Ok(imported::import_passkeys(
+            self.on,
+            name,
+            sub,
+            &user.passkeys.iter().map(source_passkey).collect::<Vec<_>>(),
+        ))
     }
 
     /// The changes that store the user's password, or the reason why it is left out.
-    fn password(
+    fn import_password(
         &mut self,
         position: usize,
         user: &UserRecord,
         name: &str,
         (sub, profile): (Sub, &Profile),
-    ) -> Result<Result<Vec<Change>, Invalid>, Problem> {
+    ) -> Result<Result<Vec<Change>, Invalid>, RecordProblem> {
         if let Some(hash) = &user.password_hash {
             let hash = match foreign_hash::parse(hash) {
                 Ok(hash) => hash,
@@ -142,11 +147,13 @@ impl ImportPass<'_> {
     }
 
     /// Refuses foreign hashes while a member runs a build that cannot verify them.
-    pub(super) fn check_hashes_supported(&self) -> Result<(), Problem> {
+    pub(super) fn check_hashes_supported(&self) -> Result<(), RecordProblem> {
         let nodes = Vec::from_iter(self.on.state.members_without(Capability::IMPORTED_HASHES)).join(", ");
         match nodes.is_empty() {
             true => Ok(()),
-            false => Err(Problem(format!("upgrade these nodes first, which cannot verify imported hashes: {nodes}"))),
+            false => {
+                Err(RecordProblem(format!("upgrade these nodes first, which cannot verify imported hashes: {nodes}")))
+            }
         }
     }
 }

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Consequence, GroupRecord, ImportPass, Problem, check_same_mapping};
+use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_same_mapping};
 use crate::admin::apply_json_patch;
 use crate::request::Change;
 use crate::state::text::check_name;
 use crate::state::{
-    AppRule, Claimant, Client, CollectionValue, CrudCollection, Group, ImportMarker, Namespace, Scope, View,
+    AppRule, Client, CollectionValue, CrudCollection, Group, ImportMarker, NameClaimant, Namespace, Scope, View,
 };
 
 /// The kind of a group's marker.
-pub(super) const KIND: &str = "group";
+pub(super) const MARKER_KIND: &str = "group";
 const SCOPE_KIND: &str = "scope";
 
-/// What a group of the source is here.
+/// What a group of the source server maps to in this cluster.
 #[derive(Clone)]
-pub(super) enum Target {
+pub(super) enum GroupTarget {
     /// The group with this key.
     Group(String),
     /// The administrator or help desk group, while the import may grant no roles.
@@ -46,11 +46,11 @@ impl<'a> ImportPass<'a> {
     pub(super) fn add_scopes(&mut self, scopes: &[(String, String)]) {
         for (name, description) in scopes {
             let outcome = self.add_scope(name, description);
-            self.check(&format!("scope {name}"), name, outcome);
+            self.report_if_failed(&format!("scope {name}"), name, outcome);
         }
     }
 
-    fn add_scope(&mut self, name: &str, description: &str) -> Result<(), Problem> {
+    fn add_scope(&mut self, name: &str, description: &str) -> Result<(), RecordProblem> {
         if self.options.has_marker(self.on.state, SCOPE_KIND, name) {
             self.report.scopes.already_imported += 1;
             return Ok(());
@@ -62,7 +62,7 @@ impl<'a> ImportPass<'a> {
             self.changes.push(Change::put(name, &Scope { description: description.to_owned() })?);
             self.report.scopes.created += 1;
         }
-        self.mark(SCOPE_KIND, name, &ImportMarker::default())
+        self.write_marker(SCOPE_KIND, name, &ImportMarker::default())
     }
 
     pub(super) fn add_groups(&mut self, groups: &'a [GroupRecord]) {
@@ -73,24 +73,24 @@ impl<'a> ImportPass<'a> {
         for group in groups {
             let outcome = self.add_group(group, &named_by);
             if outcome.is_err() {
-                self.groups.insert(&group.name, Target::None);
+                self.groups.insert(&group.name, GroupTarget::None);
             }
-            self.check(&group.location, &group.name, outcome);
+            self.report_if_failed(&group.location, &group.name, outcome);
         }
         let created = Vec::from_iter(self.new_groups.iter().map(String::as_str));
-        self.changes.extend(Change::clear_former_groups(self.on.state, &created));
+        self.changes.extend(Change::clear_previous_groups(self.on.state, &created));
     }
 
-    fn add_group(&mut self, record: &'a GroupRecord, named_by: &AppsByGroup<'_>) -> Result<(), Problem> {
+    fn add_group(&mut self, record: &'a GroupRecord, named_by: &AppsByGroup<'_>) -> Result<(), RecordProblem> {
         let (state, options, name) = (self.on.state, self.options, record.name.as_str());
         if options.groups.skip.contains(name) {
             self.report.groups.skipped += 1;
             return Ok(());
         }
         let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
-        if options.has_marker(state, KIND, name) {
+        if options.has_marker(state, MARKER_KIND, name) {
             self.report.groups.already_imported += 1;
-            return check_same_mapping(KIND, mapped, options.imported_as(state, KIND, name));
+            return check_same_mapping(MARKER_KIND, mapped, options.imported_as(state, MARKER_KIND, name));
         }
         let key = mapped.unwrap_or(name);
         check_name("group", key)?;
@@ -99,24 +99,24 @@ impl<'a> ImportPass<'a> {
         if state.get::<Group>(key).is_some() || self.new_groups.contains(key) {
             self.report.groups.existing += 1;
             if group != Group::default() {
-                self.notify(&record.location, key, vec![Consequence::GroupFieldsIgnored]);
+                self.add_notices(&record.location, key, vec![Consequence::GroupFieldsIgnored]);
             }
         } else {
             self.create_group(key, group)?;
             self.report.groups.created += 1;
             let apps = named_by.get(key).into_iter().flatten();
-            self.notify(&record.location, key, apps.map(|id| Consequence::GroupOpensApp(id.clone())).collect());
+            self.add_notices(&record.location, key, apps.map(|id| Consequence::GroupOpensApp(id.clone())).collect());
         }
-        self.groups.insert(name, Target::Group(key.to_owned()));
-        self.mark(KIND, name, &self.marker_for(Group::COLLECTION, key))
+        self.groups.insert(name, GroupTarget::Group(key.to_owned()));
+        self.write_marker(MARKER_KIND, name, &self.marker_for(Group::COLLECTION, key))
     }
 
     /// Only a mapping joins an existing group, and the names of roles are reserved even if their groups do not exist.
-    fn check_group_name(&mut self, key: &str, is_mapped: bool) -> Result<(), Problem> {
+    fn check_group_name(&mut self, key: &str, is_mapped: bool) -> Result<(), RecordProblem> {
         let state = self.on.state;
         let is_allowed_role = is_mapped && self.options.administrators && state.confers_role(key);
         if (state.confers_role(key) || state.is_name_of_role(key, key)) && !is_allowed_role {
-            return Err(Problem(format!(
+            return Err(RecordProblem(format!(
                 "the group name {key:?} is reserved for an administrative role: choose another name with \
                  --map-group OLD=NEW, or map it to that role's group and add --administrators"
             )));
@@ -124,18 +124,18 @@ impl<'a> ImportPass<'a> {
         let exists = state.get::<Group>(state.group_key(key)).is_some();
         if exists && !is_mapped {
             self.report.joinable_groups.extend((!state.confers_role(state.group_key(key))).then(|| key.to_owned()));
-            return Err(Problem(format!(
+            return Err(RecordProblem(format!(
                 "the group {key:?} already exists here: join it with --map-group NAME=NAME, choose another name \
                  with --map-group OLD=NEW, or leave it out with --skip-group"
             )));
         }
         if !exists {
-            state.claim_name(Namespace::Groups, key, Claimant::Automation)?;
+            state.claim_name(Namespace::Groups, key, NameClaimant::Automation)?;
         }
         Ok(())
     }
 
-    fn create_group(&mut self, key: &str, mut group: Group) -> Result<(), Problem> {
+    fn create_group(&mut self, key: &str, mut group: Group) -> Result<(), RecordProblem> {
         let state = self.on.state;
         if key == state.admin_group() {
             group.protected = Some(true);
@@ -145,8 +145,8 @@ impl<'a> ImportPass<'a> {
         Ok(())
     }
 
-    /// What a group that a user or an app names is here.
-    pub(super) fn target(&mut self, name: &'a str) -> Result<Target, Problem> {
+    /// Resolves a group that an imported user or app refers to.
+    pub(super) fn resolve_group(&mut self, name: &'a str) -> Result<GroupTarget, RecordProblem> {
         if let Some(known) = self.groups.get(name) {
             return Ok(known.clone());
         }
@@ -154,16 +154,24 @@ impl<'a> ImportPass<'a> {
         // A group that was created again is another group, which only a mapping joins.
         let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
         let is_replaced =
-            |key: &str| mapped != Some(key) && options.was_deleted(state, Group::COLLECTION, KIND, name);
-        let target = match options.imported_as(state, KIND, name) {
-            _ if options.groups.skip.contains(name) => Target::None,
-            Some(key) if state.get::<Group>(key).is_none() || is_replaced(key) => Target::Deleted(key.to_owned()),
-            Some(key) if state.confers_role(key) && !options.administrators => Target::WithheldRole(key.to_owned()),
-            Some(key) => Target::Group(key.to_owned()),
-            None if self.assumes_earlier_batches => {
-                Target::Group(state.group_key(options.groups.mapped(name)).to_owned())
+            |key: &str| mapped != Some(key) && options.was_deleted(state, Group::COLLECTION, MARKER_KIND, name);
+        let target = match options.imported_as(state, MARKER_KIND, name) {
+            _ if options.groups.skip.contains(name) => GroupTarget::None,
+            Some(key) if state.get::<Group>(key).is_none() || is_replaced(key) => {
+                GroupTarget::Deleted(key.to_owned())
             }
-            None => return Err(Problem(format!("the group {name:?} must be imported in this or an earlier batch"))),
+            Some(key) if state.confers_role(key) && !options.administrators => {
+                GroupTarget::WithheldRole(key.to_owned())
+            }
+            Some(key) => GroupTarget::Group(key.to_owned()),
+            None if self.assumes_earlier_batches => {
+                GroupTarget::Group(state.group_key(options.groups.local_name(name)).to_owned())
+            }
+            None => {
+                return Err(RecordProblem(format!(
+                    "the group {name:?} must be imported in this or an earlier batch"
+                )));
+            }
         };
         self.groups.insert(name, target.clone());
         Ok(target)

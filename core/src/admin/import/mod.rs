@@ -23,7 +23,7 @@ use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::Invalid;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_name;
-use crate::state::{Collection, CollectionValue, ImportMarker, NameCollision, NameFault, View};
+use crate::state::{Collection, CollectionValue, ImportMarker, NameClaimError, NameCollision, View};
 
 /// Writes a batch of records, or nothing if any of them has an error.
 pub struct Import {
@@ -44,7 +44,7 @@ struct ImportPass<'a> {
     report: Report,
     changes: Vec<Change>,
     /// The outcome for each group of the source that this pass has seen.
-    groups: BTreeMap<&'a str, groups::Target>,
+    groups: BTreeMap<&'a str, groups::GroupTarget>,
     /// The groups that this batch creates.
     new_groups: BTreeSet<String>,
     /// The verified email addresses of the users that this batch creates.
@@ -54,17 +54,17 @@ struct ImportPass<'a> {
 }
 
 /// The cause of a record's error, with its remedy.
-struct Problem(String);
+struct RecordProblem(String);
 
-impl From<Invalid> for Problem {
-    fn from(invalid: Invalid) -> Problem {
-        Problem(invalid.to_string())
+impl From<Invalid> for RecordProblem {
+    fn from(invalid: Invalid) -> RecordProblem {
+        RecordProblem(invalid.to_string())
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Problem {
-        Problem(refusal.to_string())
+impl From<Refusal> for RecordProblem {
+    fn from(refusal: Refusal) -> RecordProblem {
+        RecordProblem(refusal.to_string())
     }
 }
 
@@ -74,10 +74,10 @@ impl Import {
     /// # Errors
     /// If the source has no valid name, or the batch is too large. Errors in records are in the report.
     pub fn plan(&self, on: &Context<'_>) -> Result<Report, Invalid> {
-        Ok(self.pass(on, self.is_partial)?.report)
+        Ok(self.run_pass(on, self.is_partial)?.report)
     }
 
-    fn pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<ImportPass<'a>, Invalid> {
+    fn run_pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<ImportPass<'a>, Invalid> {
         let Import { options, records, is_partial } = self;
         check_name("source", &options.source)?;
         if records.count() > MAX_IMPORT_BATCH {
@@ -120,13 +120,13 @@ impl Decision for Import {
         let Import { options, records, .. } = self;
         let is_new = |kind, name: &str| !options.has_marker(before, kind, name);
         let groups = records.groups.iter().map(|group| &group.name);
-        let groups = groups.filter(|name| !options.groups.skip.contains(*name) && is_new(groups::KIND, name));
+        let groups = groups.filter(|name| !options.groups.skip.contains(*name) && is_new(groups::MARKER_KIND, name));
         let apps = records.apps.iter().map(|app| &app.client_id);
-        let apps = apps.filter(|id| !options.apps.skip.contains(*id) && is_new(apps::KIND, id));
+        let apps = apps.filter(|id| !options.apps.skip.contains(*id) && is_new(apps::MARKER_KIND, id));
         let lists = [
             ("users", records.users.iter().filter_map(|user| users::new_name(before, options, user)).collect()),
-            ("groups", groups.map(|name| options.groups.mapped(name).to_owned()).collect()),
-            ("apps", apps.map(|id| options.apps.mapped(id).to_owned()).collect::<Vec<_>>()),
+            ("groups", groups.map(|name| options.groups.local_name(name).to_owned()).collect()),
+            ("apps", apps.map(|id| options.apps.local_name(id).to_owned()).collect::<Vec<_>>()),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
         let mut details: AuditDetails = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect();
@@ -135,7 +135,7 @@ impl Decision for Import {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Report> {
-        let ImportPass { report, changes, .. } = self.pass(on, false)?;
+        let ImportPass { report, changes, .. } = self.run_pass(on, false)?;
         if let Some(RecordError { location, message }) = report.errors.first() {
             return Err(Invalid::new(location.clone(), message.clone()).into());
         }
@@ -159,7 +159,8 @@ impl Options {
     /// Whether an imported group or app was deleted, even if another one has its name now.
     fn was_deleted(&self, state: &View, collection: Collection, kind: &str, name: &str) -> bool {
         let marker = state.get::<ImportMarker>(&self.marker_id(kind, name));
-        marker.is_some_and(|it| it.key.as_ref().is_some_and(|key| state.deletions(collection, key) > it.deletions))
+        marker
+            .is_some_and(|it| it.key.as_ref().is_some_and(|key| state.deletion_count(collection, key) > it.deletions))
     }
 
     /// The name that an imported group or app received.
@@ -169,65 +170,65 @@ impl Options {
 }
 
 impl ImportPass<'_> {
-    fn mark(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), Problem> {
+    fn write_marker(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), RecordProblem> {
         self.changes.push(Change::put(self.options.marker_id(kind, identity), marker)?);
         Ok(())
     }
 
     /// The marker for a group or an app.
     fn marker_for(&self, collection: Collection, key: &str) -> ImportMarker {
-        let deletions = self.on.state.deletions(collection, key);
+        let deletions = self.on.state.deletion_count(collection, key);
         ImportMarker { key: Some(key.to_owned()), deletions, ..ImportMarker::default() }
     }
 
     /// Reports a record's error, if it has one. `name` is the location of a record that has none.
-    fn check(&mut self, location: &str, name: &str, outcome: Result<(), Problem>) {
-        if let Err(Problem(message)) = outcome {
+    fn report_if_failed(&mut self, location: &str, name: &str, outcome: Result<(), RecordProblem>) {
+        if let Err(RecordProblem(message)) = outcome {
             let location = if location.is_empty() { name } else { location }.to_owned();
             self.report.errors.push(RecordError { location, message });
         }
     }
 
-    fn notify(&mut self, location: &str, name: &str, consequences: Vec<Consequence>) {
+    fn add_notices(&mut self, location: &str, name: &str, consequences: Vec<Consequence>) {
         let notice = |consequence| Notice { name: name.to_owned(), location: location.to_owned(), consequence };
         self.report.notices.extend(consequences.into_iter().map(notice));
     }
 }
 
-impl From<NameFault> for Problem {
-    fn from(fault: NameFault) -> Problem {
+impl From<NameClaimError> for RecordProblem {
+    fn from(fault: NameClaimError) -> RecordProblem {
         match fault {
-            NameFault::Taken(namespace, name) => name_taken(namespace.noun(), &name),
-            NameFault::Collision(NameCollision::Group(key)) => name_taken(groups::KIND, &key),
-            NameFault::Collision(NameCollision::Address(name)) => Problem(format!(
+            NameClaimError::Taken(namespace, name) => name_taken(namespace.noun(), &name),
+            NameClaimError::Collision(NameCollision::Group(key)) => name_taken(groups::MARKER_KIND, &key),
+            NameClaimError::Collision(NameCollision::Address(name)) => RecordProblem(format!(
                 "the username {name:?} is another user's verified email address: choose another name with \
                  --map-user OLD=NEW, or leave it out with --skip-user"
             )),
-            NameFault::Invalid(invalid) => invalid.into(),
+            NameClaimError::Invalid(invalid) => invalid.into(),
         }
     }
 }
 
 /// The error for a name that is taken.
-fn name_taken(what: &str, name: &str) -> Problem {
-    Problem(format!(
+fn name_taken(what: &str, name: &str) -> RecordProblem {
+    RecordProblem(format!(
         "the {what} {name:?} already exists here: choose another name with --map-{what} OLD=NEW, or leave it out \
          with --skip-{what}"
     ))
 }
 
 /// Refuses a mapping that contradicts an earlier import, because it would have no effect.
-fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), Problem> {
+fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), RecordProblem> {
     match mapped.zip(earlier).filter(|(mapped, earlier)| mapped != earlier) {
         Some((_, earlier)) => {
-            Err(Problem(format!("already imported as {earlier:?}: remove its --map-{what} option")))
+            Err(RecordProblem(format!("already imported as {earlier:?}: remove its --map-{what} option")))
         }
         None => Ok(()),
     }
 }
 
-fn subject_in_use(subject: &str) -> Problem {
-    Problem(format!("a user has or had the subject identifier {subject:?}: skip this record"))
+fn subject_in_use(subject: &str) -> RecordProblem {
+    RecordProblem(format!("a user has or had the subject identifier {subject:?}: skip this record"))
 }
 
 // Released names.

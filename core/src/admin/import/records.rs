@@ -159,7 +159,7 @@ impl Options {
 
 impl Selection {
     /// The name of a record here.
-    pub(super) fn mapped<'a>(&'a self, name: &'a str) -> &'a str {
+    pub(super) fn local_name<'a>(&'a self, name: &'a str) -> &'a str {
         self.map.get(name).map_or(name, String::as_str)
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::groups::Target;
-use super::{Consequence, ImportPass, Options, Problem, UserRecord, apps, check_same_mapping};
+use super::groups::GroupTarget;
+use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_same_mapping};
 use crate::admin::access::check_enforced;
 use crate::admin::apply_json_patch;
 use crate::login::imported::{self, SourceSubjects};
@@ -14,8 +14,8 @@ use crate::request::Change;
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
 use crate::state::{
-    AppDenial, Claimant, Client, CollectionValue, FormerSubjects, Group, ImportMarker, Membership, NameCollision,
-    NameFault, Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
+    AppDenial, Client, CollectionValue, FormerSubjects, Group, ImportMarker, Membership, NameClaimError,
+    NameClaimant, NameCollision, Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
 };
 
 /// The kinds of a user's marker: for a user whom the source identifies by `sub`, and for one who has only a name.
@@ -41,7 +41,7 @@ fn email_hash(user: &UserRecord) -> Option<u64> {
 }
 
 /// The profile, normalized as for any new user.
-fn profile_of(user: &UserRecord, typed: &str, login_name: &str) -> Result<Profile, Problem> {
+fn normalized_profile(user: &UserRecord, typed: &str, login_name: &str) -> Result<Profile, RecordProblem> {
     let mut profile: Profile = apply_json_patch("user", json!({}), &user.profile)?;
     profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     profile.name = profile.name.or_else(|| Some(name::display_form(typed)).filter(|shown| shown != login_name));
@@ -57,27 +57,28 @@ impl<'a> ImportPass<'a> {
                 continue;
             };
             let outcome = match earlier_marker(state, options, user) {
-                Some(id) => self.repeat_user(user, state.get::<ImportMarker>(&id)),
+                Some(id) => self.handle_imported_user(user, state.get::<ImportMarker>(&id)),
                 None => self.create_user(position, user, typed),
             };
-            self.check(&user.location, &user.name, outcome);
+            self.report_if_failed(&user.location, &user.name, outcome);
         }
     }
 
-    fn create_user(&mut self, position: usize, user: &'a UserRecord, typed: &str) -> Result<(), Problem> {
+    fn create_user(&mut self, position: usize, user: &'a UserRecord, typed: &str) -> Result<(), RecordProblem> {
         let (state, first_change) = (self.on.state, self.changes.len());
-        let name = state.claim_name(Namespace::Users, typed, Claimant::Automation)?;
+        let name = state.claim_name(Namespace::Users, typed, NameClaimant::Automation)?;
         if self.verified_addresses.contains(&name) {
-            return Err(NameFault::Collision(NameCollision::Address(name)).into());
+            return Err(NameClaimError::Collision(NameCollision::Address(name)).into());
         }
-        let mut profile = profile_of(user, typed, &name)?;
+        let mut profile = normalized_profile(user, typed, &name)?;
         let by_app = self.app_subjects(user, |id| self.is_app_of_source(id));
         let (email, is_disabled, source) = (profile.email.as_deref(), user.disabled, &self.options.source);
         let source = SourceSubjects { source, sub: user.sub.as_deref(), by_app: &by_app, email, is_disabled };
-        let imported::Subjects { sub, changes: subjects, .. } = imported::subjects(state, &name, source)?;
+        let imported::ImportedSubjects { sub, changes: subjects, .. } =
+            imported::derive_subjects(state, &name, source)?;
         profile.sub = Some(sub);
         let mut consequences = Vec::new();
-        let credentials = self.credentials(position, user, &name, (sub, &profile), &mut consequences)?;
+        let credentials = self.import_credentials(position, user, &name, (sub, &profile), &mut consequences)?;
         if credentials.needs_link {
             // A verified address would let the user in through the page for forgotten passwords.
             profile.email_verified = profile.email_verified.filter(|is_verified| !is_verified);
@@ -93,23 +94,23 @@ impl<'a> ImportPass<'a> {
         self.changes.extend(subjects.into_iter().chain(credentials.changes));
         imported::check_members(state, &self.changes[first_change..])?;
         consequences.extend(is_disabled.then_some(Consequence::Disabled));
-        for group in self.groups_of(user, &mut consequences)? {
+        for group in self.resolve_user_groups(user, &mut consequences)? {
             self.changes.push(Change::put(Membership::id(&name, &group), &Membership { sub: Some(sub) })?);
         }
         for app in &user.denied_apps {
-            self.deny(&name, sub, app)?;
+            self.deny_app_access(&name, sub, app)?;
         }
         let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), ..ImportMarker::default() };
         match &user.sub {
-            Some(former) => self.mark(BY_SUB, &SubjectOwner::id(former), &marker)?,
-            None => self.mark(
+            Some(former) => self.write_marker(BY_SUB, &SubjectOwner::id(former), &marker)?,
+            None => self.write_marker(
                 BY_NAME,
                 &normalize_name(&user.name),
                 &ImportMarker { email_hash: email_hash(user), ..marker },
             )?,
         }
         self.report.users.created += 1;
-        self.notify(&user.location, &name, consequences);
+        self.add_notices(&user.location, &name, consequences);
         Ok(())
     }
 
@@ -130,25 +131,27 @@ impl<'a> ImportPass<'a> {
     }
 
     /// The keys of a new user's groups.
-    fn groups_of(
+    fn resolve_user_groups(
         &mut self,
         user: &'a UserRecord,
         consequences: &mut Vec<Consequence>,
-    ) -> Result<BTreeSet<String>, Problem> {
+    ) -> Result<BTreeSet<String>, RecordProblem> {
         let state = self.on.state;
         let (admins, mut groups) = (state.admin_group(), BTreeSet::new());
         let mut is_withheld = user.administrator && !self.options.administrators;
         for group in &user.groups {
-            match self.target(group)? {
-                Target::Group(key) => groups.extend([key]),
-                Target::WithheldRole(_) => is_withheld = true,
-                Target::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
-                Target::None => {}
+            match self.resolve_group(group)? {
+                GroupTarget::Group(key) => groups.extend([key]),
+                GroupTarget::WithheldRole(_) => is_withheld = true,
+                GroupTarget::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
+                GroupTarget::None => {}
             }
         }
         if user.administrator && enforce(Mutant::ImportGrantsRole, self.options.administrators) {
             if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
-                return Err(Problem(format!("the administrator group {admins:?} does not exist: create it first")));
+                return Err(RecordProblem(format!(
+                    "the administrator group {admins:?} does not exist: create it first"
+                )));
             }
             groups.insert(admins.to_owned());
         }
@@ -163,23 +166,25 @@ impl<'a> ImportPass<'a> {
 
     /// The client ID that an app of the source has, or will have.
     fn client_id<'b>(&'b self, app: &'b str) -> &'b str {
-        self.options.imported_as(self.on.state, apps::KIND, app).unwrap_or_else(|| self.options.apps.mapped(app))
+        self.options
+            .imported_as(self.on.state, apps::MARKER_KIND, app)
+            .unwrap_or_else(|| self.options.apps.local_name(app))
     }
 
     /// Whether an app of the source is still to be imported.
     fn is_pending_app(&self, app: &str) -> bool {
         let (state, options) = (self.on.state, self.options);
         !options.apps.skip.contains(app)
-            && !options.has_marker(state, apps::KIND, app)
-            && state.value(Client::COLLECTION, options.apps.mapped(app)).is_none()
+            && !options.has_marker(state, apps::MARKER_KIND, app)
+            && state.value(Client::COLLECTION, options.apps.local_name(app)).is_none()
     }
 
     /// Whether an app was or will be imported. A subject for any other app could impersonate one of its users.
     fn is_app_of_source(&self, app: &str) -> bool {
         let (state, options) = (self.on.state, self.options);
         self.is_pending_app(app)
-            || options.has_marker(state, apps::KIND, app)
-                && !options.was_deleted(state, Client::COLLECTION, apps::KIND, app)
+            || options.has_marker(state, apps::MARKER_KIND, app)
+                && !options.was_deleted(state, Client::COLLECTION, apps::MARKER_KIND, app)
     }
 
     /// The user's subjects for the selected apps, by their client IDs here.
@@ -189,7 +194,7 @@ impl<'a> ImportPass<'a> {
     }
 
     /// Denies a user access to an app, also to one that is skipped or not written yet.
-    fn deny(&mut self, user: &str, sub: Sub, app: &str) -> Result<(), Problem> {
+    fn deny_app_access(&mut self, user: &str, sub: Sub, app: &str) -> Result<(), RecordProblem> {
         let client = self.client_id(app);
         check_name("denied_apps", client)?;
         let id = AppDenial::id(sub, client);
@@ -201,13 +206,17 @@ impl<'a> ImportPass<'a> {
     }
 
     /// Skips a user who was imported before, except for what the source's new apps need to know about them.
-    fn repeat_user(&mut self, user: &UserRecord, marker: Option<&ImportMarker>) -> Result<(), Problem> {
+    fn handle_imported_user(
+        &mut self,
+        user: &UserRecord,
+        marker: Option<&ImportMarker>,
+    ) -> Result<(), RecordProblem> {
         self.report.users.already_imported += 1;
         let Some(ImportMarker { key: Some(name), sub: Some(sub), email_hash: earlier, .. }) = marker else {
             return Ok(());
         };
         if earlier.zip(email_hash(user)).is_some_and(|(earlier, now)| earlier != now) {
-            return Err(Problem(format!(
+            return Err(RecordProblem(format!(
                 "the user {name:?} was imported from this source with another email address: leave the same user out \
                  with --skip-user, or name a different source with --source"
             )));
@@ -219,23 +228,23 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         }
         if user.disabled && self.on.state.user(name).is_some_and(|here| !here.is_disabled) {
-            self.notify(&user.location, name, vec![Consequence::StillEnabled]);
+            self.add_notices(&user.location, name, vec![Consequence::StillEnabled]);
         }
         let first_change = self.changes.len();
         for app in &user.denied_apps {
             if self.is_pending_app(app) {
-                self.deny(name, *sub, app)?;
+                self.deny_app_access(name, *sub, app)?;
             }
         }
         self.add_app_subjects(user, name, *sub)?;
         imported::check_members(self.on.state, &self.changes[first_change..])?;
         if self.changes.len() > first_change {
-            self.notify(&user.location, name, vec![Consequence::NewAppsAdded]);
+            self.add_notices(&user.location, name, vec![Consequence::NewAppsAdded]);
         }
         Ok(())
     }
 
-    fn add_app_subjects(&mut self, user: &UserRecord, name: &str, sub: Sub) -> Result<(), Problem> {
+    fn add_app_subjects(&mut self, user: &UserRecord, name: &str, sub: Sub) -> Result<(), RecordProblem> {
         let (state, mut added) = (self.on.state, self.app_subjects(user, |app| self.is_pending_app(app)));
         let none = FormerSubjects { sub, public: None, by_app: BTreeMap::new() };
         let mut former = state.former_subjects(name, sub).cloned().unwrap_or(none);

@@ -1,5 +1,5 @@
-//! Caches the cookies that one view admits. A page causes dozens of checks with the same cookie, and validating it
-//! costs more than the rest of a check.
+//! Caches the forward auth cookies that were validated against one view. Loading a page causes dozens of checks with
+//! the same cookie, and validating it costs more than the rest of a check.
 
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
@@ -22,7 +22,7 @@ pub struct AdmissionCache(RwLock<BTreeMap<AdmissionKey, (RemoteUser, Wall)>>);
 pub(super) struct AdmissionKey([u8; 32]);
 
 impl AdmissionKey {
-    pub(super) fn of(app: &str, site: &SiteOrigin, cookie: &[u8]) -> AdmissionKey {
+    pub(super) fn new(app: &str, site: &SiteOrigin, cookie: &[u8]) -> AdmissionKey {
         // Neither an app's ID nor an origin contains a space.
         let parts = [app.as_bytes(), site.as_str().as_bytes(), cookie];
         AdmissionKey(blake3::hash(&parts.join(&b' ')).into())

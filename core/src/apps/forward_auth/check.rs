@@ -1,4 +1,5 @@
-//! The decision about one request to a protected site. It changes nothing, so a node answers from its published view.
+//! Decides whether a reverse proxy may forward a request to a protected site. The check is read-only, so a node
+//! serves it from its published view.
 
 use std::sync::Arc;
 
@@ -10,20 +11,20 @@ use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault
 use crate::mutants::{self, Mutant, mutate, trigger};
 use crate::oauth::site_sign_in_url;
 use crate::request::{Context, EarlyExit, Outcome, Question};
-use crate::state::{Activity, AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
+use crate::state::{Activity, AppProtocol, Client, DataKey, SiteLookupError, SiteOrigin};
 
-/// [`check`] as a question, for the rare request that needs data from peers.
+/// [`check`] as a request to the replica, for the rare case that needs data from peers.
 #[derive(Debug)]
-pub struct Check {
+pub struct ForwardAuthCheck {
     /// The app that the proxy's URL names.
     pub app: String,
     /// The headers that the proxy sent.
     pub headers: Headers,
 }
 
-/// The answer to a proxy.
+/// The response to a proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ProxyVerdict {
     /// The site's cookie admits the request.
     Session(RemoteUser),
     /// An app password of the user with this key admits the request. The app must not receive the password.
@@ -49,15 +50,15 @@ pub enum Verdict {
 /// The outcomes that `Symbolon-Result` and the metrics name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckResult {
-    /// See [`Verdict::Session`].
+    /// See [`ProxyVerdict::Session`].
     Session,
-    /// See [`Verdict::AppPassword`].
+    /// See [`ProxyVerdict::AppPassword`].
     AppPassword,
-    /// See [`Verdict::SignIn`].
+    /// See [`ProxyVerdict::SignIn`].
     SignIn,
-    /// See [`Verdict::Unauthenticated`].
+    /// See [`ProxyVerdict::Unauthenticated`].
     Unauthenticated,
-    /// See [`Verdict::WrongPassword`].
+    /// See [`ProxyVerdict::WrongPassword`].
     WrongPassword,
     /// The user may not use the app.
     Denied,
@@ -101,31 +102,31 @@ impl CheckResult {
     }
 }
 
-impl From<SiteFault> for CheckResult {
-    fn from(fault: SiteFault) -> CheckResult {
+impl From<SiteLookupError> for CheckResult {
+    fn from(fault: SiteLookupError) -> CheckResult {
         match fault {
-            SiteFault::Unregistered => CheckResult::WrongSite,
-            SiteFault::Contested => CheckResult::OriginConflict,
+            SiteLookupError::Unregistered => CheckResult::WrongSite,
+            SiteLookupError::Contested => CheckResult::OriginConflict,
         }
     }
 }
 
-impl Verdict {
+impl ProxyVerdict {
     /// The outcome without its details.
     pub fn result(&self) -> CheckResult {
         match self {
-            Verdict::Session(_) => CheckResult::Session,
-            Verdict::AppPassword(..) => CheckResult::AppPassword,
-            Verdict::SignIn(..) => CheckResult::SignIn,
-            Verdict::Unauthenticated { .. } => CheckResult::Unauthenticated,
-            Verdict::WrongPassword { .. } => CheckResult::WrongPassword,
-            Verdict::Refused(result) => *result,
+            ProxyVerdict::Session(_) => CheckResult::Session,
+            ProxyVerdict::AppPassword(..) => CheckResult::AppPassword,
+            ProxyVerdict::SignIn(..) => CheckResult::SignIn,
+            ProxyVerdict::Unauthenticated { .. } => CheckResult::Unauthenticated,
+            ProxyVerdict::WrongPassword { .. } => CheckResult::WrongPassword,
+            ProxyVerdict::Refused(result) => *result,
         }
     }
 }
 
-impl Question for Check {
-    type Answer = Verdict;
+impl Question for ForwardAuthCheck {
+    type Answer = ProxyVerdict;
 
     const NAME: &'static str = "forward_auth_check";
 
@@ -133,7 +134,7 @@ impl Question for Check {
         self.app.clone()
     }
 
-    fn decide(&self, on: &Context<'_>) -> Outcome<Verdict> {
+    fn decide(&self, on: &Context<'_>) -> Outcome<ProxyVerdict> {
         check(on, &AdmissionCache::default(), &self.app, self.headers.iter())
     }
 }
@@ -145,43 +146,43 @@ pub fn check<'a>(
     admissions: &AdmissionCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
-) -> Outcome<Verdict> {
+) -> Outcome<ProxyVerdict> {
     let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
-    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide(on, admissions, app, headers))
+    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, admissions, app, headers))
 }
 
-fn decide<'a>(
+fn decide_access<'a>(
     on: &Context<'_>,
     admissions: &AdmissionCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
-) -> Outcome<Verdict> {
+) -> Outcome<ProxyVerdict> {
     let request = ProxyRequest::read(headers).filter(|request| request.method.is_some() && request.uri.is_some());
-    let Some(request) = &request else { return Outcome::answer(Verdict::Refused(CheckResult::BadRequest)) };
+    let Some(request) = &request else { return Outcome::answer(ProxyVerdict::Refused(CheckResult::BadRequest)) };
     let (site, client) = match site_of_app(on, app, request) {
         Ok(found) => found,
-        Err(stop) => return stop.outcome(Verdict::Refused),
+        Err(stop) => return stop.into_outcome(ProxyVerdict::Refused),
     };
     if trigger(Mutant::ForgedHeaderAdmitted, request.has_identity_header) {
-        return Outcome::answer(Verdict::Refused(CheckResult::ForgedHeader));
+        return Outcome::answer(ProxyVerdict::Refused(CheckResult::ForgedHeader));
     }
     // A page gains nothing from an app password, because browsers add cached Basic credentials to its requests.
     let app_password = request.app_password();
     let is_exempt = app_password.is_some() && request.is_from_extension();
     if trigger(Mutant::CrossOriginWriteAdmitted, request.is_cross_origin_write(&site) && !is_exempt) {
-        return Outcome::answer(Verdict::Refused(CheckResult::CrossOrigin));
+        return Outcome::answer(ProxyVerdict::Refused(CheckResult::CrossOrigin));
     }
     if let Some((user, password)) = app_password {
         return Outcome::answer(check_app_password(on, app, client, &user, &password));
     }
     match check_cookie(on, admissions, (app, client), &site, request) {
-        Ok(user) => Outcome::answer(Verdict::Session(user)),
-        Err(stop) => stop.outcome(|fault| match fault {
-            SiteSessionFault::Unavailable => Verdict::Refused(CheckResult::Unavailable),
+        Ok(user) => Outcome::answer(ProxyVerdict::Session(user)),
+        Err(stop) => stop.into_outcome(|fault| match fault {
+            SiteSessionFault::Unavailable => ProxyVerdict::Refused(CheckResult::Unavailable),
             // The issuer explains a denial, and records it.
             _ if request.is_navigation() => redirect_to_issuer(on, app, &site, request),
-            SiteSessionFault::Denied => Verdict::Refused(CheckResult::Denied),
-            SiteSessionFault::Invalid => Verdict::Unauthenticated { has_challenge: !request.is_from_browser() },
+            SiteSessionFault::Denied => ProxyVerdict::Refused(CheckResult::Denied),
+            SiteSessionFault::Invalid => ProxyVerdict::Unauthenticated { has_challenge: !request.is_from_browser() },
         }),
     }
 }
@@ -192,9 +193,9 @@ pub(super) fn redirect_to_issuer(
     app: &str,
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
-) -> Verdict {
-    let (cookie, state) = cookies::begin(on, request, site);
-    Verdict::SignIn(cookie, site_sign_in_url(&on.state.config.issuer, app, site, &state))
+) -> ProxyVerdict {
+    let (cookie, state) = cookies::begin_sign_in(on, request, site);
+    ProxyVerdict::SignIn(cookie, site_sign_in_url(&on.state.config.issuer, app, site, &state))
 }
 
 /// The forwarded origin, if this node is up to date and the origin belongs to the app.
@@ -204,7 +205,7 @@ pub(super) fn site_of_app<'a>(
     request: &ProxyRequest<'_>,
 ) -> Result<(SiteOrigin, &'a Client), EarlyExit<CheckResult>> {
     let (view, site) = (on.state, current_site(on, request)?);
-    let missing = |result| EarlyExit::Missing(view.newer(DataKey::Client(app.to_owned())), result);
+    let missing = |result| EarlyExit::Missing(view.newer_lookup(DataKey::Client(app.to_owned())), result);
     let client = view.app_using(AppProtocol::ForwardAuth, app).ok_or_else(|| missing(CheckResult::UnknownApp))?;
     match view.app_at_site(&site) {
         Ok(owner) if owner == app => Ok((site, client)),
@@ -230,25 +231,28 @@ pub(super) fn check_cookie(
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
 ) -> Result<RemoteUser, EarlyExit<SiteSessionFault>> {
-    let cookie = cookies::session(request, site).ok_or(SiteSessionFault::Invalid)?;
-    let key = AdmissionKey::of(app, site, cookie);
+    let cookie = cookies::read_session(request, site).ok_or(SiteSessionFault::Invalid)?;
+    let key = AdmissionKey::new(app, site, cookie);
     if let Some(user) = admissions.get(on, &key) {
         return Ok(user);
     }
-    let opened = SiteSession::admit(on, SiteBinding { app, site, state: None }, cookie)?;
-    let user = RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
+    let opened = SiteSession::validate_access(on, SiteBinding { app, site, state: None }, cookie)?;
+    let user = RemoteUser::for_user(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
     // An offboarding becomes due without a new view.
     let (expires, offboarding) = (opened.session.expires, on.state.offboarding_schedule(&opened.session.user));
     admissions.insert(key, &user, offboarding.map_or(expires, |pending| pending.at.min(expires)));
     Ok(user)
 }
 
-fn check_app_password(on: &Context<'_>, app: &str, client: &Client, typed: &str, password: &str) -> Verdict {
+fn check_app_password(on: &Context<'_>, app: &str, client: &Client, typed: &str, password: &str) -> ProxyVerdict {
     let admitted = on.state.check_app_password(app, typed, password, on.now.wall).and_then(|key| {
-        Ok(Verdict::AppPassword(RemoteUser::of(on.state, app, client, &key).ok_or(AppPasswordDenial::Wrong)?, key))
+        Ok(ProxyVerdict::AppPassword(
+            RemoteUser::for_user(on.state, app, client, &key).ok_or(AppPasswordDenial::Wrong)?,
+            key,
+        ))
     });
     admitted.unwrap_or_else(|denial| match denial {
-        AppPasswordDenial::NotReady => Verdict::Refused(CheckResult::Unavailable),
-        denial => Verdict::WrongPassword { user: audit_user_name(on.state, typed), denial },
+        AppPasswordDenial::NotReady => ProxyVerdict::Refused(CheckResult::Unavailable),
+        denial => ProxyVerdict::WrongPassword { user: audit_user_name(on.state, typed), denial },
     })
 }

@@ -42,7 +42,7 @@ impl SiteCookie {
     }
 
     /// The cookie with the session.
-    pub(super) fn session(site: &SiteOrigin, value: String, max_age_s: Option<u64>) -> SiteCookie {
+    pub(super) fn for_session(site: &SiteOrigin, value: String, max_age_s: Option<u64>) -> SiteCookie {
         SiteCookie::new(site, session_name(site).into_owned(), value, max_age_s)
     }
 }
@@ -64,7 +64,7 @@ fn pending_prefix(site: &SiteOrigin) -> &'static str {
 }
 
 /// The value of the cookie with the session.
-pub(super) fn session<'a>(request: &ProxyRequest<'a>, site: &SiteOrigin) -> Option<&'a [u8]> {
+pub(super) fn read_session<'a>(request: &ProxyRequest<'a>, site: &SiteOrigin) -> Option<&'a [u8]> {
     let wanted = session_name(site);
     request.cookies().find(|(name, _)| *name == wanted.as_bytes()).map(|(_, value)| value)
 }
@@ -78,11 +78,11 @@ pub(super) struct PendingSignIn {
 }
 
 /// Starts a sign-in. Returns its cookie, and the state that binds a code to that cookie.
-pub(super) fn begin(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOrigin) -> (SiteCookie, String) {
+pub(super) fn begin_sign_in(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOrigin) -> (SiteCookie, String) {
     // The browser returns with GET, which the target of a form may not accept.
     let path = return_path(if request.is_read() { request.uri } else { request.referring_path(site) });
     let secret = URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>());
-    let (state, prefix) = (state_of(secret.as_bytes()), pending_prefix(site));
+    let (state, prefix) = (state_from_secret(secret.as_bytes()), pending_prefix(site));
     let value = format!("{secret}.{}", URL_SAFE_NO_PAD.encode(&path));
     // Proxies reject large `Cookie` headers, so abandoned sign-ins must not accumulate.
     let pending = request.cookies().filter(|(name, _)| name.starts_with(prefix.as_bytes()));
@@ -94,19 +94,19 @@ pub(super) fn begin(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOri
 }
 
 /// The sign-in with this state, if the browser has its secret.
-pub(super) fn pending(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<PendingSignIn> {
+pub(super) fn pending_sign_in(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<PendingSignIn> {
     let prefix = pending_prefix(site);
     request.cookies().find_map(|(name, value)| {
         let id = name.strip_prefix(prefix.as_bytes())?;
         let (secret, path) = str::from_utf8(value).ok()?.split_once('.')?;
-        let own = state.get(..ID_CHARS).filter(|_| state_of(secret.as_bytes()) == state)?;
+        let own = state.get(..ID_CHARS).filter(|_| state_from_secret(secret.as_bytes()) == state)?;
         let id = [own, SHARED_ID].into_iter().find(|known| known.as_bytes() == id)?;
         let path = return_path(URL_SAFE_NO_PAD.decode(path).ok().as_deref());
         Some(PendingSignIn { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
     })
 }
 
-fn state_of(secret: &[u8]) -> String {
+fn state_from_secret(secret: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(secret))
 }
 

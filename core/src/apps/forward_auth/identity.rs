@@ -1,4 +1,4 @@
-//! The values of the identity headers.
+//! Computes the headers with which forward auth identifies the signed-in user to an app.
 
 use crate::apps::AppIdentity;
 use crate::config::MAX_REMOTE_GROUPS_BYTES;
@@ -21,8 +21,8 @@ pub struct RemoteUser {
 
 impl RemoteUser {
     /// `None` if the user does not exist.
-    pub(super) fn of(view: &View, id: &str, client: &Client, user: &str) -> Option<RemoteUser> {
-        let identity = AppIdentity::of(view, client, user)?;
+    pub(super) fn for_user(view: &View, id: &str, client: &Client, user: &str) -> Option<RemoteUser> {
+        let identity = AppIdentity::for_user(view, client, user)?;
         // An app would read a name with a comma as several groups.
         let names = || identity.groups.iter().copied().filter(|name| !name.contains(','));
         let (mut groups, lacks_groups) = join_names(names());

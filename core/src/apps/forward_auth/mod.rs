@@ -10,7 +10,7 @@ mod request;
 mod sign_in;
 
 pub use self::admissions::AdmissionCache;
-pub use self::check::{Check, CheckResult, Verdict, check};
+pub use self::check::{CheckResult, ForwardAuthCheck, ProxyVerdict, check};
 pub use self::cookies::SiteCookie;
 pub use self::identity::RemoteUser;
 pub use self::public::{AMBIGUOUS_PATH_PARTS, is_public};
@@ -22,8 +22,8 @@ use crate::state::{AppOrigin, Client};
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
 pub(super) const FIELDS: &[&str] = &["protect", "origins", "upstream_url", "public_paths"];
 
-/// Normalizes and validates a new or edited app. See [`super::prepare`].
-pub(super) fn prepare(
+/// Normalizes and validates a new or edited app. See [`super::prepare_app`].
+pub(super) fn prepare_app(
     on: &Context<'_>,
     id: &str,
     client: Client,
@@ -38,10 +38,10 @@ pub(super) fn prepare(
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
+pub(super) fn deletion_changes(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
     on.state.origin_entries(id).map(Change::remove::<AppOrigin>).collect()
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::AdmissionCache as Admissions;
+pub use self::{AdmissionCache as Admissions, ForwardAuthCheck as Check, ProxyVerdict as Verdict};

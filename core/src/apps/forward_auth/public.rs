@@ -1,4 +1,5 @@
-//! Public paths, for proxies that check every request.
+//! Matches requests against an app's public paths, which require no sign-in. This is for proxies that check every
+//! request.
 
 use super::check::site_of_app;
 use super::request::ProxyRequest;

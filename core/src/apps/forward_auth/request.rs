@@ -254,7 +254,7 @@ impl<'a> ProxyRequest<'a> {
     }
 
     /// Whether the user made this request on the site's own pages, or in the address bar.
-    pub fn is_deliberate(&self, site: &SiteOrigin) -> bool {
+    pub fn is_user_initiated(&self, site: &SiteOrigin) -> bool {
         let has_source = self.fetch_site.is_some() || self.origin.is_some() || self.referring_path(site).is_some();
         has_source && !self.is_cross_origin(site) && !self.is_prefetch
     }

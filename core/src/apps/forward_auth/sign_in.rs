@@ -5,13 +5,13 @@ use std::fmt;
 use zeroize::Zeroizing;
 
 use super::admissions::AdmissionCache;
-use super::check::{CheckResult, Verdict, check_cookie, current_site, redirect_to_issuer, site_of_app};
+use super::check::{CheckResult, ProxyVerdict, check_cookie, current_site, redirect_to_issuer, site_of_app};
 use super::cookies::{self, SiteCookie};
 use super::request::{Headers, ProxyRequest};
 use crate::login::{Session, SiteBinding, SiteSession};
 use crate::oauth::Form;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
-use crate::state::{AppLine, KnownCutoffs, SiteOrigin, list_entry_id, listed_until};
+use crate::state::{KnownCutoffs, RefreshTokenListing, SiteOrigin, list_entry_id, listed_until};
 
 /// Exchanges a code for the site's cookie.
 pub struct Callback {
@@ -65,7 +65,7 @@ pub enum SiteSignOut {
 ///
 /// # Errors
 /// The request is malformed or is not a navigation, no app has the site, or this node may be stale.
-pub fn start_sign_in(on: &Context<'_>, query: &str, headers: &Headers) -> Result<Verdict, CheckResult> {
+pub fn start_sign_in(on: &Context<'_>, query: &str, headers: &Headers) -> Result<ProxyVerdict, CheckResult> {
     let form = Form::parse(query.as_bytes()).map_err(|_| CheckResult::BadRequest)?;
     let path = form.get("rd").unwrap_or("/");
     let request = ProxyRequest::read(headers.iter()).filter(|_| path.starts_with('/'));
@@ -92,13 +92,13 @@ impl Decision for Callback {
         let field = |name| form.get(name).ok_or(CheckResult::BadRequest);
         let (app, state, code) = (field("client_id")?, field("state")?, field("code")?);
         let (site, client) = site_of_app(on, app, &request)?;
-        let pending = cookies::pending(&request, &site, state);
+        let pending = cookies::pending_sign_in(&request, &site, state);
         let path = pending.as_ref().map_or("/", |pending| pending.path.as_str());
         let location = format!("{site}{path}");
         let mut cookies: Vec<SiteCookie> = pending.map(|pending| pending.deletion).into_iter().collect();
 
         let binding = SiteBinding { app, site: &site, state: Some(state) };
-        let redeemed = (!cookies.is_empty()).then(|| SiteSession::admit(on, binding, code.as_bytes()));
+        let redeemed = (!cookies.is_empty()).then(|| SiteSession::validate_access(on, binding, code.as_bytes()));
         let admitted = match redeemed {
             Some(Ok(admitted)) => admitted,
             Some(Err(EarlyExit::Missing(wanted, _))) if !on.known.is_not_found(&wanted) => {
@@ -110,9 +110,9 @@ impl Decision for Callback {
             }
             _ => return Ok((CallbackResult::Failed(site), Vec::new())),
         };
-        let value = admitted.seal(on, SiteBinding { state: None, ..binding }).ok_or(CheckResult::Unavailable)?;
+        let value = admitted.encrypt(on, SiteBinding { state: None, ..binding }).ok_or(CheckResult::Unavailable)?;
         let left_s = admitted.session.expires.seconds().saturating_sub(on.now.wall.seconds());
-        cookies.insert(0, SiteCookie::session(&site, value, admitted.session.stays.then_some(left_s)));
+        cookies.insert(0, SiteCookie::for_session(&site, value, admitted.session.stays.then_some(left_s)));
         let listing = Some(Box::new(ListSite { app: app.to_owned(), admitted }));
         Ok((CallbackResult::Continue { location, cookies, listing }, Vec::new()))
     }
@@ -147,7 +147,8 @@ impl Question for ListSite {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
         let SiteSession { session, app_cutoffs, .. } = &self.admitted;
-        let line = AppLine { client: &self.app, sid: session.sid, is_device: false, stays_connected: false };
+        let line =
+            RefreshTokenListing { client: &self.app, sid: session.sid, is_device: false, stays_connected: false };
         let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
         let (entry, value) = (list_entry_id(session.sub), line.write(on.now.wall, session.expires, &known));
         let change = Change::Enter { entry, value, expiry: listed_until(session.expires), owner: None };
@@ -164,11 +165,11 @@ impl Decision for SignOutAtSite {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<SiteSignOut, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let site = current_site(on, &request)?;
-        let cookie = cookies::session(&request, &site).filter(|_| request.is_deliberate(&site));
+        let cookie = cookies::read_session(&request, &site).filter(|_| request.is_user_initiated(&site));
         let opened = cookie.zip(on.state.app_at_site(&site).ok()).and_then(|(cookie, app)| {
             SiteSession::for_sign_out(on, SiteBinding { app, site: &site, state: None }, cookie)
         });
-        let deletion = SiteCookie::session(&site, String::new(), Some(0));
+        let deletion = SiteCookie::for_session(&site, String::new(), Some(0));
         Ok((opened.map_or(SiteSignOut::Confirm, |session| SiteSignOut::End(Box::new(session), deletion)), Vec::new()))
     }
 }

@@ -15,8 +15,8 @@ use crate::oauth::secret_matches;
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::normalize_name;
 use crate::state::{
-    AppProtocol, Client, CredentialKind, CutoffSubject, DataKey, DenialReason, Group, KnownCutoffs, KnownWrites,
-    Mark, Namespace, Rejection, Requirements, Revocable, Sub, Validity, View,
+    AppProtocol, Client, CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, Group,
+    KnownCutoffs, KnownWrites, Namespace, Requirements, Revocable, RevocationMark, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -42,11 +42,11 @@ pub struct Binding {
     /// Distinguishes the app from a later one with the same ID.
     creation: Option<[u8; 16]>,
     place: TreePosition,
-    proof: Proof,
+    proof: BindProof,
 }
 
 #[derive(Clone)]
-enum Proof {
+enum BindProof {
     /// The SHA-256 hash of the app's secret.
     Secret([u8; 32]),
     AppPassword {
@@ -90,7 +90,7 @@ impl BindFault {
             | BindFault::AppPassword(AppPasswordDenial::NotReady)
             | BindFault::Login(LoginFault::NotReady) => LdapResult::UNAVAILABLE,
             BindFault::Login(LoginFault::DirectorySilent) => {
-                ResultCode::Unavailable.with("the upstream directory is unreachable: try again later")
+                ResultCode::Unavailable.with_message("the upstream directory is unreachable: try again later")
             }
             _ => LdapResult::INVALID_CREDENTIALS,
         }
@@ -110,11 +110,17 @@ impl Bind {
         }
     }
 
-    fn check_account_password(&self, on: &Context<'_>, app: &str, name: &str) -> DecisionResult<Proof, BindFault> {
+    fn check_account_password(
+        &self,
+        on: &Context<'_>,
+        app: &str,
+        name: &str,
+    ) -> DecisionResult<BindProof, BindFault> {
         let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
         let (passed, changes) = log_in.judge(on).map_err(|stop| stop.map(BindFault::Login))?;
         let user: Arc<str> = on.state.resolve_login_name(name);
-        let needs_app_password = || missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
+        let needs_app_password =
+            || missing_data_exit(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
         let (user, sub): (Arc<str>, _) = match passed {
             FirstFactorResult::In(IssuedSession { session, .. }) => (session.user.as_str().into(), session.sub),
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
@@ -123,8 +129,8 @@ impl Bind {
             }),
         };
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
-        let marks = on.state.known_marks(&Mark::of_access(&user, app));
-        Ok((Proof::AccountPassword { user, sub, cutoffs, marks }, changes))
+        let marks = on.state.known_marks(&RevocationMark::of_access(&user, app));
+        Ok((BindProof::AccountPassword { user, sub, cutoffs, marks }, changes))
     }
 }
 
@@ -148,22 +154,23 @@ impl Decision for Bind {
             return Err(BindFault::EmptyPassword.into());
         }
         let client = on.state.app_using(AppProtocol::Ldap, app);
-        let client = client.ok_or_else(|| missing(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
+        let client =
+            client.ok_or_else(|| missing_data_exit(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
         let (proof, changes) = match place {
             TreePosition::User(name) if self.guessed_name().is_some() => {
                 self.check_account_password(on, app, name)?
             }
             TreePosition::User(name) => {
                 let user = on.state.check_app_password(app, name, &self.password, on.now.wall);
-                let user = user.map_err(|denial| refusal(on, app, name, denial))?;
-                (Proof::AppPassword { user, password: self.password.clone() }, Vec::new())
+                let user = user.map_err(|denial| denial_exit(on, app, name, denial))?;
+                (BindProof::AppPassword { user, password: self.password.clone() }, Vec::new())
             }
             _ => {
                 let hash = Sha256::digest(self.password.as_bytes()).into();
                 if !bool::from(secret_matches(on.state.client_secret(app), &hash, on.now.wall)) {
-                    return Err(missing(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
+                    return Err(missing_data_exit(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
                 }
-                (Proof::Secret(hash), Vec::new())
+                (BindProof::Secret(hash), Vec::new())
             }
         };
         let binding = Binding { app: app.clone(), creation: client.creation, place: place.clone(), proof };
@@ -183,11 +190,11 @@ impl Decision for ConfirmBind {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Binding, BindFault> {
         let UnconfirmedBinding(binding) = &self.0;
-        match (binding.check(on.state, on.now.wall), binding.user()) {
+        match (binding.check_validity(on.state, on.now.wall), binding.user()) {
             (Ok(_), _) => Ok((binding.clone(), Vec::new())),
             (Err(BindFault::Unavailable), _) => Err(BindFault::Unavailable.into()),
             (Err(fault), Some(user)) => {
-                Err(EarlyExit::Missing(on.state.newer_use(user, &binding.app), fault).into_failed_guess())
+                Err(EarlyExit::Missing(on.state.app_access_lookup(user, &binding.app), fault).into_failed_guess())
             }
             (Err(fault), None) => Err(fault.into()),
         }
@@ -199,10 +206,10 @@ impl Revocable for Binding {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         // The other proofs are presented again for each operation.
-        let Proof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
-        require.marks(&Mark::of_access(user, &self.app), marks)?;
-        require.cutoffs(&CutoffSubject::of_access(user, &self.app), cutoffs)?;
-        require.user(user, *sub)
+        let BindProof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
+        require.unchanged_marks(&RevocationMark::of_access(user, &self.app), marks)?;
+        require.no_new_cutoffs(&CutoffSubject::of_access(user, &self.app), cutoffs)?;
+        require.enabled_user(user, *sub)
     }
 }
 
@@ -215,14 +222,14 @@ impl Binding {
     /// The user's key; `None` for the bind account.
     pub fn user(&self) -> Option<&Arc<str>> {
         match &self.proof {
-            Proof::Secret(_) => None,
-            Proof::AppPassword { user, .. } | Proof::AccountPassword { user, .. } => Some(user),
+            BindProof::Secret(_) => None,
+            BindProof::AppPassword { user, .. } | BindProof::AccountPassword { user, .. } => Some(user),
         }
     }
 
     /// The DN, in normalized form.
     pub fn dn(&self) -> String {
-        AppNames::of(&self.app).dn(&self.place)
+        AppNames::for_app(&self.app).dn(&self.place)
     }
 
     /// Checks that the binding is still valid, and returns its app.
@@ -230,8 +237,9 @@ impl Binding {
     /// # Errors
     /// The result of every operation on the connection until its next bind.
     pub fn recheck<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, LdapResult> {
-        let ended = ResultCode::InsufficientAccessRights.with("the credentials are no longer valid: bind again");
-        let client = match self.check(view, now) {
+        let ended =
+            ResultCode::InsufficientAccessRights.with_message("the credentials are no longer valid: bind again");
+        let client = match self.check_validity(view, now) {
             Err(BindFault::Unavailable) => return Err(LdapResult::UNAVAILABLE),
             Ok(client) => client,
             Err(_) => {
@@ -242,31 +250,31 @@ impl Binding {
         for rule in view.app_rules(&self.app) {
             let Some(groups) = &rule.ok_or(LdapResult::UNAVAILABLE)?.groups else { continue };
             if groups.is_empty() {
-                return Err(ResultCode::UnwillingToPerform.with("an administrator has disabled this app"));
+                return Err(ResultCode::UnwillingToPerform.with_message("an administrator has disabled this app"));
             }
             if groups.iter().all(|group| view.get::<Group>(group).is_none()) {
                 let problem = "none of the groups in this app's access rule exists: create one, or change the rule";
-                return Err(ResultCode::UnwillingToPerform.with(problem));
+                return Err(ResultCode::UnwillingToPerform.with_message(problem));
             }
         }
         Ok(client)
     }
 
-    fn check<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, BindFault> {
+    fn check_validity<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, BindFault> {
         view.check(self, now).map_err(|rejection| match rejection {
-            Rejection::Unavailable => BindFault::Unavailable,
+            CredentialRejection::Unavailable => BindFault::Unavailable,
             _ => BindFault::Login(LoginFault::TooLate),
         })?;
         let app = self.app.as_str();
         let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.creation);
         let client = client.ok_or(BindFault::UnknownName)?;
         match &self.proof {
-            Proof::Secret(hash) if secret_matches(view.client_secret(app), hash, now).into() => {}
-            Proof::Secret(_) => return Err(BindFault::WrongSecret),
-            Proof::AppPassword { user, password } => {
+            BindProof::Secret(hash) if secret_matches(view.client_secret(app), hash, now).into() => {}
+            BindProof::Secret(_) => return Err(BindFault::WrongSecret),
+            BindProof::AppPassword { user, password } => {
                 view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;
             }
-            Proof::AccountPassword { user, .. } => {
+            BindProof::AccountPassword { user, .. } => {
                 perform!(LdapBindSkipsRule, {
                     view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
                 });
@@ -286,7 +294,8 @@ impl Binding {
 /// The key of the user whom an app knows by this normalized name. If the names of several users differ only in case,
 /// the name belongs to the one who has it in normalized form, or else to none of them.
 pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
-    view.find_named(name).filter(|key| normalize_name(view.name_for_app(Some(client), Namespace::Users, key)) == name)
+    view.find_by_username(name)
+        .filter(|key| normalize_name(view.name_for_app(Some(client), Namespace::Users, key)) == name)
 }
 
 /// Whether the DN with this user's name belongs to them, and not to a user whose name differs only in case.
@@ -296,14 +305,14 @@ pub(crate) fn has_own_dn(view: &View, client: &Client, user: &str) -> bool {
     normalized == name || named_user(view, client, &normalized).as_deref() == Some(user)
 }
 
-fn missing(on: &Context<'_>, key: DataKey, fault: BindFault) -> EarlyExit<BindFault> {
-    EarlyExit::Missing(on.state.newer(key), fault)
+fn missing_data_exit(on: &Context<'_>, key: DataKey, fault: BindFault) -> EarlyExit<BindFault> {
+    EarlyExit::Missing(on.state.newer_lookup(key), fault)
 }
 
 /// The password may have been created, or the access granted, on another node a moment ago.
-fn refusal(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> EarlyExit<BindFault> {
+fn denial_exit(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> EarlyExit<BindFault> {
     let user = on.state.resolve_login_name(name);
-    let wanted = on.state.newer_use(&user, app);
+    let wanted = on.state.app_access_lookup(&user, app);
     match denial {
         AppPasswordDenial::Denied(reason) => EarlyExit::Missing(wanted, BindFault::Denied(user, reason)),
         denial => EarlyExit::Missing(wanted, BindFault::AppPassword(denial)),

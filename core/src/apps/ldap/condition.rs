@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::dn::{Dn, TreePosition};
-use super::entry::{Entry, Kind};
+use super::entry::{Entry, LdapEntryKind};
 use super::filter::Filter;
-use super::index::{Field, Term};
+use super::index::{IndexTerm, IndexedField};
 use super::schema::Attribute;
 use super::tree::Tree;
 use crate::state::name::normalize_name;
@@ -19,10 +19,10 @@ const GROUP_COST: usize = 10_000;
 
 /// A filter whose values are normalized, and whose DNs are resolved in one tree.
 #[derive(Debug)]
-pub(super) enum Condition {
-    And(Vec<Condition>),
-    Or(Vec<Condition>),
-    Not(Box<Condition>),
+pub(super) enum FilterCondition {
+    And(Vec<FilterCondition>),
+    Or(Vec<FilterCondition>),
+    Not(Box<FilterCondition>),
     False,
     Undefined,
     Present(Attribute),
@@ -45,61 +45,67 @@ pub(super) enum Condition {
 
 /// A sorted list of the keys of entries that may match.
 #[derive(Debug)]
-pub(super) enum Lookup {
+pub(super) enum IndexLookup {
     /// The keys that the index has for a term.
-    Indexed(Term),
+    Indexed(IndexTerm),
     /// The keys that the index has for a term that many entries share.
-    Shared(Term),
+    Shared(IndexTerm),
     /// The groups of the user with this key.
     GroupsOf(Arc<str>),
 }
 
-impl Condition {
-    pub(super) fn of(filter: &Filter<'_>, tree: &Tree<'_>) -> Condition {
-        let all = |filters: &[Filter<'_>]| filters.iter().map(|filter| Condition::of(filter, tree)).collect();
+impl FilterCondition {
+    pub(super) fn from_filter(filter: &Filter<'_>, tree: &Tree<'_>) -> FilterCondition {
+        let all = |filters: &[Filter<'_>]| {
+            filters.iter().map(|filter| FilterCondition::from_filter(filter, tree)).collect()
+        };
         let condition = match filter {
-            Filter::And(filters) => Some(Condition::And(all(filters))),
-            Filter::Or(filters) => Some(Condition::Or(all(filters))),
-            Filter::Not(filter) => Some(Condition::Not(Box::new(Condition::of(filter, tree)))),
-            Filter::Equal(attribute, value) => Condition::equal(attribute, value, tree),
+            Filter::And(filters) => Some(FilterCondition::And(all(filters))),
+            Filter::Or(filters) => Some(FilterCondition::Or(all(filters))),
+            Filter::Not(filter) => Some(FilterCondition::Not(Box::new(FilterCondition::from_filter(filter, tree)))),
+            Filter::Equal(attribute, value) => FilterCondition::equality_match(attribute, value, tree),
             Filter::Present(attribute) => {
-                Some(Attribute::parse(attribute).map_or(Condition::False, Condition::Present))
+                Some(Attribute::parse(attribute).map_or(FilterCondition::False, FilterCondition::Present))
             }
             Filter::Substrings { attribute, first, middle, last } => {
-                Condition::substrings(attribute, first, middle, last)
+                FilterCondition::substring_match(attribute, first, middle, last)
             }
             Filter::Ordering => None,
             Filter::Extensible { attribute, rule, value, in_dn } => {
                 let is_equality = EQUALITY_RULES.iter().any(|known| known.as_bytes().eq_ignore_ascii_case(rule));
-                Condition::equal(attribute, value, tree).filter(|_| is_equality).map(|equal| match &equal {
-                    Condition::Equal(attribute, value) if *in_dn => {
-                        Condition::Or(vec![Condition::InDn(*attribute, value.clone()), equal])
+                FilterCondition::equality_match(attribute, value, tree).filter(|_| is_equality).map(|equal| {
+                    match &equal {
+                        FilterCondition::Equal(attribute, value) if *in_dn => {
+                            FilterCondition::Or(vec![FilterCondition::InDn(*attribute, value.clone()), equal])
+                        }
+                        _ => equal,
                     }
-                    _ => equal,
                 })
             }
         };
-        condition.unwrap_or(Condition::Undefined)
+        condition.unwrap_or(FilterCondition::Undefined)
     }
 
     /// `None` if the attribute is unknown, or the value does not have its syntax.
-    pub(super) fn equal(attribute: &[u8], value: &[u8], tree: &Tree<'_>) -> Option<Condition> {
+    pub(super) fn equality_match(attribute: &[u8], value: &[u8], tree: &Tree<'_>) -> Option<FilterCondition> {
         let (attribute, value) = (Attribute::parse(attribute)?, str::from_utf8(value).ok()?);
         if !attribute.is_dn() {
-            return Some(Condition::Equal(attribute, normalize_name(value)));
+            return Some(FilterCondition::Equal(attribute, normalize_name(value)));
         }
-        let condition = match (attribute, tree.place_of(Dn::parse(value)?)) {
-            (Attribute::EntryDn, place) => place.map(Condition::At),
-            (Attribute::MemberOf, Some(TreePosition::Group(name))) => tree.find_group(&name).map(Condition::MemberOf),
+        let condition = match (attribute, tree.resolve_dn(Dn::parse(value)?)) {
+            (Attribute::EntryDn, place) => place.map(FilterCondition::At),
+            (Attribute::MemberOf, Some(TreePosition::Group(name))) => {
+                tree.find_group(&name).map(FilterCondition::MemberOf)
+            }
             (_, Some(TreePosition::User(name))) if attribute.lists_members() => {
-                tree.find_user(&name).map(|user| Condition::HasMember(user.key))
+                tree.find_user(&name).map(|user| FilterCondition::HasMember(user.key))
             }
             _ => None,
         };
-        Some(condition.unwrap_or(Condition::False))
+        Some(condition.unwrap_or(FilterCondition::False))
     }
 
-    fn substrings(attribute: &[u8], first: &[u8], middle: &[&[u8]], last: &[u8]) -> Option<Condition> {
+    fn substring_match(attribute: &[u8], first: &[u8], middle: &[&[u8]], last: &[u8]) -> Option<FilterCondition> {
         // Normalization removes spaces at the ends of a part, but those next to an asterisk are significant.
         let part = |bytes: &[u8]| {
             let text = str::from_utf8(bytes).ok()?;
@@ -107,7 +113,7 @@ impl Condition {
             let ends_with_space = text.ends_with(' ') && !inner.is_empty();
             Some([space(text.starts_with(' ')), &inner, space(ends_with_space)].concat())
         };
-        Some(Condition::Substrings {
+        Some(FilterCondition::Substrings {
             attribute: Attribute::parse(attribute).filter(|attribute| !attribute.is_dn())?,
             first: part(first)?.trim_start().to_owned(),
             middle: middle.iter().map(|bytes| part(bytes)).collect::<Option<_>>()?,
@@ -118,7 +124,7 @@ impl Condition {
     /// Whether the entry matches; `None` stands for "undefined", which no negation turns into a match.
     pub(super) fn matches(&self, entry: &Entry<'_>, tree: &Tree<'_>) -> Option<bool> {
         // `decisive` is the result of one operand that settles the whole.
-        let combine = |conditions: &[Condition], decisive: bool| {
+        let combine = |conditions: &[FilterCondition], decisive: bool| {
             let mut result = Some(!decisive);
             for condition in conditions {
                 match condition.matches(entry, tree) {
@@ -130,26 +136,28 @@ impl Condition {
             result
         };
         Some(match self {
-            Condition::And(conditions) => combine(conditions, false)?,
-            Condition::Or(conditions) => combine(conditions, true)?,
-            Condition::Not(condition) => !condition.matches(entry, tree)?,
-            Condition::False => false,
-            Condition::Undefined => return None,
-            Condition::Present(attribute) => !entry.values(*attribute, tree).is_empty(),
-            Condition::Equal(Attribute::ObjectClass, class) => has_class(entry.classes(), class),
-            Condition::Equal(attribute, wanted) => {
+            FilterCondition::And(conditions) => combine(conditions, false)?,
+            FilterCondition::Or(conditions) => combine(conditions, true)?,
+            FilterCondition::Not(condition) => !condition.matches(entry, tree)?,
+            FilterCondition::False => false,
+            FilterCondition::Undefined => return None,
+            FilterCondition::Present(attribute) => !entry.values(*attribute, tree).is_empty(),
+            FilterCondition::Equal(Attribute::ObjectClass, class) => has_class(entry.object_classes(), class),
+            FilterCondition::Equal(attribute, wanted) => {
                 entry.values(*attribute, tree).iter().any(|value| normalize_name(&value) == *wanted)
             }
-            Condition::Substrings { attribute, first, middle, last } => entry
+            FilterCondition::Substrings { attribute, first, middle, last } => entry
                 .values(*attribute, tree)
                 .iter()
-                .any(|value| has_parts(&normalize_name(&value), first, middle, last)),
-            Condition::MemberOf(group) => matches!(entry, Entry::User(user) if tree.view.is_member(&user.key, group)),
-            Condition::HasMember(user) => {
+                .any(|value| matches_substrings(&normalize_name(&value), first, middle, last)),
+            FilterCondition::MemberOf(group) => {
+                matches!(entry, Entry::User(user) if tree.view.is_member(&user.key, group))
+            }
+            FilterCondition::HasMember(user) => {
                 matches!(entry, Entry::Group(group) if tree.view.is_member(user, &group.key))
             }
-            Condition::At(place) => entry.place().as_ref() == Some(place),
-            Condition::InDn(attribute, wanted) => entry.dn(tree).split(',').any(|component| {
+            FilterCondition::At(place) => entry.position().as_ref() == Some(place),
+            FilterCondition::InDn(attribute, wanted) => entry.dn(tree).split(',').any(|component| {
                 component.split_once('=').is_some_and(|(kind, value)| {
                     Attribute::parse(kind.as_bytes()) == Some(*attribute) && normalize_name(value) == *wanted
                 })
@@ -160,58 +168,72 @@ impl Condition {
     /// Whether the evaluation for a group requires the list of its members.
     pub(super) fn needs_members(&self) -> bool {
         match self {
-            Condition::And(conditions) | Condition::Or(conditions) => conditions.iter().any(Condition::needs_members),
-            Condition::Not(condition) => condition.needs_members(),
-            Condition::Present(attribute) => attribute.lists_members(),
+            FilterCondition::And(conditions) | FilterCondition::Or(conditions) => {
+                conditions.iter().any(FilterCondition::needs_members)
+            }
+            FilterCondition::Not(condition) => condition.needs_members(),
+            FilterCondition::Present(attribute) => attribute.lists_members(),
             _ => false,
         }
     }
 
     /// Lookups that together find all matching entries of one kind; `None` if all have to be read.
-    pub(super) fn plan(&self, kind: Kind) -> Option<Vec<Lookup>> {
-        let indexed = |fields: &[Field], value: &str| {
-            Some(fields.iter().map(|field| Lookup::Indexed(Term::of(*field, value))).collect())
+    pub(super) fn plan_lookups(&self, kind: LdapEntryKind) -> Option<Vec<IndexLookup>> {
+        let indexed = |fields: &[IndexedField], value: &str| {
+            Some(fields.iter().map(|field| IndexLookup::Indexed(IndexTerm::new(*field, value))).collect())
         };
         match (self, kind) {
-            (Condition::And(conditions), _) => {
-                let cost = |lookup: &Lookup| if matches!(lookup, Lookup::Shared(_)) { GROUP_COST } else { 1 };
-                let plans = conditions.iter().filter_map(|condition| condition.plan(kind));
+            (FilterCondition::And(conditions), _) => {
+                let cost =
+                    |lookup: &IndexLookup| if matches!(lookup, IndexLookup::Shared(_)) { GROUP_COST } else { 1 };
+                let plans = conditions.iter().filter_map(|condition| condition.plan_lookups(kind));
                 plans.min_by_key(|plan| plan.iter().map(cost).sum::<usize>())
             }
-            (Condition::Or(conditions), _) => {
-                let plans: Option<Vec<_>> = conditions.iter().map(|condition| condition.plan(kind)).collect();
+            (FilterCondition::Or(conditions), _) => {
+                let plans: Option<Vec<_>> = conditions.iter().map(|condition| condition.plan_lookups(kind)).collect();
                 Some(plans?.into_iter().flatten().collect())
             }
-            (Condition::Not(_) | Condition::InDn(..), _) => None,
-            (Condition::Equal(Attribute::ObjectClass, class), _) => {
-                (!has_class(kind.classes(), class)).then(Vec::new)
+            (FilterCondition::Not(_) | FilterCondition::InDn(..), _) => None,
+            (FilterCondition::Equal(Attribute::ObjectClass, class), _) => {
+                (!has_class(kind.object_classes(), class)).then(Vec::new)
             }
-            (Condition::Equal(Attribute::Uid, name) | Condition::At(TreePosition::User(name)), Kind::User) => {
-                indexed(&[Field::UserName], name)
-            }
-            // The username stands in for a missing full name.
-            (Condition::Equal(Attribute::Cn | Attribute::DisplayName, name), Kind::User) => {
-                indexed(&[Field::FullName, Field::UserName], name)
-            }
-            (Condition::Equal(Attribute::Mail, address), Kind::User) => indexed(&[Field::Mail], address),
-            (Condition::Equal(Attribute::EntryUuid | Attribute::UniqueIdentifier, uuid), Kind::User) => {
-                indexed(&[Field::UserUuid], uuid)
-            }
-            (Condition::MemberOf(group), Kind::User) => Some(vec![Lookup::Shared(Term::of(Field::Members, group))]),
-            (Condition::Equal(Attribute::Cn, name) | Condition::At(TreePosition::Group(name)), Kind::Group) => {
-                indexed(&[Field::GroupName], name)
-            }
-            (Condition::Equal(Attribute::EntryUuid, uuid), Kind::Group) => indexed(&[Field::GroupUuid], uuid),
-            (Condition::HasMember(user), Kind::Group) => Some(vec![Lookup::GroupsOf(user.clone())]),
             (
-                Condition::Equal(attribute, _)
-                | Condition::Present(attribute)
-                | Condition::Substrings { attribute, .. },
+                FilterCondition::Equal(Attribute::Uid, name) | FilterCondition::At(TreePosition::User(name)),
+                LdapEntryKind::User,
+            ) => indexed(&[IndexedField::UserName], name),
+            // The username stands in for a missing full name.
+            (FilterCondition::Equal(Attribute::Cn | Attribute::DisplayName, name), LdapEntryKind::User) => {
+                indexed(&[IndexedField::FullName, IndexedField::UserName], name)
+            }
+            (FilterCondition::Equal(Attribute::Mail, address), LdapEntryKind::User) => {
+                indexed(&[IndexedField::Mail], address)
+            }
+            (
+                FilterCondition::Equal(Attribute::EntryUuid | Attribute::UniqueIdentifier, uuid),
+                LdapEntryKind::User,
+            ) => indexed(&[IndexedField::UserUuid], uuid),
+            (FilterCondition::MemberOf(group), LdapEntryKind::User) => {
+                Some(vec![IndexLookup::Shared(IndexTerm::new(IndexedField::Members, group))])
+            }
+            (
+                FilterCondition::Equal(Attribute::Cn, name) | FilterCondition::At(TreePosition::Group(name)),
+                LdapEntryKind::Group,
+            ) => indexed(&[IndexedField::GroupName], name),
+            (FilterCondition::Equal(Attribute::EntryUuid, uuid), LdapEntryKind::Group) => {
+                indexed(&[IndexedField::GroupUuid], uuid)
+            }
+            (FilterCondition::HasMember(user), LdapEntryKind::Group) => {
+                Some(vec![IndexLookup::GroupsOf(user.clone())])
+            }
+            (
+                FilterCondition::Equal(attribute, _)
+                | FilterCondition::Present(attribute)
+                | FilterCondition::Substrings { attribute, .. },
                 _,
-            ) => (!kind.may_have(*attribute)).then(Vec::new),
-            (Condition::False | Condition::Undefined | Condition::At(_), _)
-            | (Condition::MemberOf(_), Kind::Group)
-            | (Condition::HasMember(_), Kind::User) => Some(Vec::new()),
+            ) => (!kind.may_have_attribute(*attribute)).then(Vec::new),
+            (FilterCondition::False | FilterCondition::Undefined | FilterCondition::At(_), _)
+            | (FilterCondition::MemberOf(_), LdapEntryKind::Group)
+            | (FilterCondition::HasMember(_), LdapEntryKind::User) => Some(Vec::new()),
         }
     }
 }
@@ -220,7 +242,7 @@ fn has_class(classes: &[&str], wanted: &str) -> bool {
     classes.iter().any(|class| class.eq_ignore_ascii_case(wanted))
 }
 
-fn has_parts(value: &str, first: &str, middle: &[String], last: &str) -> bool {
+fn matches_substrings(value: &str, first: &str, middle: &[String], last: &str) -> bool {
     let inner = value.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
     inner.and_then(|inner| middle.iter().try_fold(inner, |rest, part| Some(rest.split_once(&**part)?.1))).is_some()
 }

@@ -53,7 +53,7 @@ impl Dn {
         let rdns: Vec<_> = attributes.map(|(kind, value)| (kind, normalize_name(&value))).collect();
         let rdns: Vec<(&str, &str)> = rdns.iter().map(|(kind, value)| (&**kind, &**value)).collect();
         let [below @ .., ("dc", app), ("dc", SUFFIX)] = &rdns[..] else { return Some(Dn::Foreign) };
-        let place = match below {
+        let position = match below {
             [] => TreePosition::Base,
             [("cn", SERVICE)] => TreePosition::Service,
             [("ou", PEOPLE)] => TreePosition::People,
@@ -62,7 +62,7 @@ impl Dn {
             [("cn", name), ("ou", GROUPS)] => TreePosition::Group((*name).to_owned()),
             _ => return Some(Dn::Foreign),
         };
-        Some(Dn::InApp((*app).to_owned(), place))
+        Some(Dn::InApp((*app).to_owned(), position))
     }
 }
 
@@ -74,17 +74,17 @@ pub struct AppNames {
 
 impl AppNames {
     /// The names in the tree of the app with this ID.
-    pub fn of(app: &str) -> AppNames {
-        AppNames { base: child("dc", app, &["dc=", SUFFIX]) }
+    pub fn for_app(app: &str) -> AppNames {
+        AppNames { base: child_dn("dc", app, &["dc=", SUFFIX]) }
     }
 
-    /// The DN of a place.
-    pub fn dn(&self, place: &TreePosition) -> String {
-        match place {
+    /// The DN of a position in the tree.
+    pub fn dn(&self, position: &TreePosition) -> String {
+        match position {
             TreePosition::Base => self.base.clone(),
-            TreePosition::Service => child("cn", SERVICE, &[&self.base]),
-            TreePosition::People => child("ou", PEOPLE, &[&self.base]),
-            TreePosition::Groups => child("ou", GROUPS, &[&self.base]),
+            TreePosition::Service => child_dn("cn", SERVICE, &[&self.base]),
+            TreePosition::People => child_dn("ou", PEOPLE, &[&self.base]),
+            TreePosition::Groups => child_dn("ou", GROUPS, &[&self.base]),
             TreePosition::User(name) => self.user(name),
             TreePosition::Group(name) => self.group(name),
         }
@@ -92,24 +92,24 @@ impl AppNames {
 
     /// The DN of a user.
     pub fn user(&self, name: &str) -> String {
-        child("uid", name, &["ou=", PEOPLE, ",", &self.base])
+        child_dn("uid", name, &["ou=", PEOPLE, ",", &self.base])
     }
 
     /// The DN of a group.
     pub fn group(&self, name: &str) -> String {
-        child("cn", name, &["ou=", GROUPS, ",", &self.base])
+        child_dn("cn", name, &["ou=", GROUPS, ",", &self.base])
     }
 }
 
 /// Special characters are escaped in hexadecimal, so that an app that splits a DN at commas cannot be misled by a name.
-fn child(kind: &str, value: &str, parent: &[&str]) -> String {
+fn child_dn(kind: &str, value: &str, parent: &[&str]) -> String {
     let mut dn = String::with_capacity(value.len() + 64);
     dn.extend([kind, "="]);
     for (at, char) in value.char_indices() {
         let is_at_end = at == 0 || at + 1 == value.len();
         match char {
-            '"' | '#' | '+' | ',' | ';' | '<' | '=' | '>' | '\\' | '\0' => escape(&mut dn, char),
-            ' ' if is_at_end => escape(&mut dn, char),
+            '"' | '#' | '+' | ',' | ';' | '<' | '=' | '>' | '\\' | '\0' => push_hex_escape(&mut dn, char),
+            ' ' if is_at_end => push_hex_escape(&mut dn, char),
             _ => dn.push(char),
         }
     }
@@ -118,6 +118,6 @@ fn child(kind: &str, value: &str, parent: &[&str]) -> String {
     dn
 }
 
-fn escape(dn: &mut String, char: char) {
+fn push_hex_escape(dn: &mut String, char: char) {
     write!(dn, "\\{:02X}", u32::from(char)).expect("writing to a string cannot fail");
 }

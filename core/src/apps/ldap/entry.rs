@@ -1,11 +1,11 @@
-//! Entries and the values of their attributes.
+//! Builds LDAP entries and their attribute values for search results.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::dn::{AppNames, GROUPS, PEOPLE, SERVICE, TreePosition};
 use super::index::group_uuid;
-use super::schema::{Attribute, GROUP_CLASSES, Selection, USER_CLASSES};
+use super::schema::{Attribute, AttributeSelection, GROUP_CLASSES, USER_CLASSES};
 use super::tree::Tree;
 use super::{PAGED_RESULTS, START_TLS, WHO_AM_I, subschema};
 use crate::apps::identity::subject_for_app;
@@ -23,24 +23,24 @@ pub struct SearchEntry {
     /// The DN.
     pub dn: String,
     /// The selected attributes that the entry has.
-    pub attributes: Vec<(&'static str, Values)>,
+    pub attributes: Vec<(&'static str, AttributeValues)>,
 }
 
 /// The values of one attribute.
 #[derive(Debug)]
-pub enum Values {
+pub enum AttributeValues {
     /// The values themselves.
     Texts(Vec<String>),
     /// The DNs of the users with these names. They are written on demand, because a group may contain all users.
     Users(AppNames, Arc<[Arc<str>]>),
 }
 
-impl Values {
+impl AttributeValues {
     /// All values.
     pub fn iter(&self) -> impl Iterator<Item = Cow<'_, str>> + Send {
         (0..).map_while(move |at| match self {
-            Values::Texts(texts) => texts.get(at).map(Cow::from),
-            Values::Users(names, users) => users.get(at).map(|user| names.user(user).into()),
+            AttributeValues::Texts(texts) => texts.get(at).map(Cow::from),
+            AttributeValues::Users(names, users) => users.get(at).map(|user| names.user(user).into()),
         })
     }
 
@@ -51,25 +51,25 @@ impl Values {
 
 /// The kinds of entries of which a tree has many.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum LdapEntryKind {
     User,
     Group,
 }
 
-impl Kind {
-    pub(super) fn classes(self) -> &'static [&'static str] {
+impl LdapEntryKind {
+    pub(super) fn object_classes(self) -> &'static [&'static str] {
         match self {
-            Kind::User => USER_CLASSES,
-            Kind::Group => GROUP_CLASSES,
+            LdapEntryKind::User => USER_CLASSES,
+            LdapEntryKind::Group => GROUP_CLASSES,
         }
     }
 
-    pub(super) fn may_have(self, attribute: Attribute) -> bool {
+    pub(super) fn may_have_attribute(self, attribute: Attribute) -> bool {
         use Attribute::*;
         match attribute {
             ObjectClass | Cn | EntryUuid | EntryDn | HasSubordinates | SubschemaSubentry => true,
-            Uid | DisplayName | GivenName | Sn | Mail | MemberOf | UniqueIdentifier => self == Kind::User,
-            Description | Member | UniqueMember => self == Kind::Group,
+            Uid | DisplayName | GivenName | Sn | Mail | MemberOf | UniqueIdentifier => self == LdapEntryKind::User,
+            Description | Member | UniqueMember => self == LdapEntryKind::Group,
             _ => false,
         }
     }
@@ -103,10 +103,10 @@ pub(super) struct GroupEntry<'a> {
 }
 
 impl Entry<'_> {
-    pub(super) fn place(&self) -> Option<TreePosition> {
+    pub(super) fn position(&self) -> Option<TreePosition> {
         match self {
             Entry::Root | Entry::Subschema => None,
-            Entry::Fixed(place) => Some(place.clone()),
+            Entry::Fixed(position) => Some(position.clone()),
             Entry::User(user) => Some(TreePosition::User(normalize_name(&user.name))),
             Entry::Group(group) => Some(TreePosition::Group(normalize_name(&group.name))),
         }
@@ -116,13 +116,13 @@ impl Entry<'_> {
         match self {
             Entry::Root => String::new(),
             Entry::Subschema => subschema::DN.to_owned(),
-            Entry::Fixed(place) => tree.names.dn(place),
+            Entry::Fixed(position) => tree.names.dn(position),
             Entry::User(user) => tree.names.user(&user.name),
             Entry::Group(group) => tree.names.group(&group.name),
         }
     }
 
-    pub(super) fn classes(&self) -> &'static [&'static str] {
+    pub(super) fn object_classes(&self) -> &'static [&'static str] {
         match self {
             Entry::Root => &["top"],
             Entry::Subschema => &["top", "subschema"],
@@ -134,11 +134,11 @@ impl Entry<'_> {
         }
     }
 
-    pub(super) fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> Values {
-        Values::Texts(match (self, attribute) {
-            (_, Attribute::ObjectClass) => to_strings(self.classes().iter().copied()),
+    pub(super) fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> AttributeValues {
+        AttributeValues::Texts(match (self, attribute) {
+            (_, Attribute::ObjectClass) => to_strings(self.object_classes().iter().copied()),
             (_, Attribute::SubschemaSubentry) => to_strings(tree.root.publishes_schema.then_some(subschema::DN)),
-            (Entry::Subschema, _) => subschema::values(attribute),
+            (Entry::Subschema, _) => subschema::attribute_values(attribute),
             (Entry::Root, _) => root_values(attribute, tree),
             (_, Attribute::EntryDn) => vec![self.dn(tree)],
             (
@@ -160,18 +160,23 @@ impl Entry<'_> {
             }
             (Entry::Group(group), Attribute::EntryUuid) => vec![group_uuid(tree.view, &group.key)],
             (Entry::Group(GroupEntry { members: Some(members), .. }), _) if attribute.lists_members() => {
-                return Values::Users(tree.names.clone(), members.clone());
+                return AttributeValues::Users(tree.names.clone(), members.clone());
             }
             (Entry::Fixed(_) | Entry::Group(_), _) => Vec::new(),
         })
     }
 
     /// The entry with the selected attributes, and without their values if `types_only` is set.
-    pub(super) fn select(&self, selection: Selection, types_only: bool, tree: &Tree<'_>) -> SearchEntry {
+    pub(super) fn to_search_entry(
+        &self,
+        selection: AttributeSelection,
+        types_only: bool,
+        tree: &Tree<'_>,
+    ) -> SearchEntry {
         let all = selection.iter().map(|(attribute, name)| (name, self.values(attribute, tree)));
         let present = all.filter(|(_, values)| !values.is_empty());
         let attributes =
-            present.map(|(name, values)| (name, if types_only { Values::Texts(vec![]) } else { values }));
+            present.map(|(name, values)| (name, if types_only { AttributeValues::Texts(vec![]) } else { values }));
         SearchEntry { dn: self.dn(tree), attributes: attributes.collect() }
     }
 }
@@ -210,7 +215,7 @@ fn root_values(attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
             .base_dns
             .get_or_init(|| {
                 let apps = tree.view.all::<Client>("").filter(|(_, client)| client.protocol() == AppProtocol::Ldap);
-                apps.take(MAX_BASE_DNS).map(|(id, _)| AppNames::of(id).dn(&TreePosition::Base)).collect()
+                apps.take(MAX_BASE_DNS).map(|(id, _)| AppNames::for_app(id).dn(&TreePosition::Base)).collect()
             })
             .clone(),
         Attribute::SupportedLdapVersion => to_strings(["3"]),

@@ -19,9 +19,9 @@ use crate::state::{
 /// Outdated postings are never removed, so the index is rebuilt when it has doubled and grown by this many.
 const MIN_GROWTH: usize = 1024;
 
-/// What a term is about.
+/// The field that an index term refers to.
 #[derive(Clone, Copy, Hash)]
-pub(super) enum Field {
+pub(super) enum IndexedField {
     UserName,
     FullName,
     Mail,
@@ -34,13 +34,13 @@ pub(super) enum Field {
 
 /// The hash of a field and its normalized value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Term(u64);
+pub(super) struct IndexTerm(u64);
 
-impl Term {
-    pub(super) fn of(field: Field, value: &str) -> Term {
+impl IndexTerm {
+    pub(super) fn new(field: IndexedField, value: &str) -> IndexTerm {
         let mut hasher = DefaultHasher::new();
         (field, value).hash(&mut hasher);
-        Term(hasher.finish())
+        IndexTerm(hasher.finish())
     }
 }
 
@@ -49,7 +49,7 @@ impl Term {
 pub struct LdapIndex {
     /// The changes that the index includes.
     seen: VersionVector,
-    postings: OrdSet<(Term, Arc<str>)>,
+    postings: OrdSet<(IndexTerm, Arc<str>)>,
     /// The number of postings after the last full build.
     built_len: usize,
 }
@@ -67,62 +67,67 @@ impl LdapIndex {
         // A view lacks earlier changes after the node has lost its database.
         if self.built_len == 0 || !seen.covers(&self.seen) || self.postings.len() > 2 * self.built_len + MIN_GROWTH {
             let mut index = LdapIndex { seen, ..LdapIndex::default() };
-            view.cells.iter().for_each(|(id, cell)| index.add(view, id, cell));
+            view.cells.iter().for_each(|(id, cell)| index.index_cell(view, id, cell));
             return LdapIndex { built_len: index.postings.len(), ..index };
         }
         let mut index = LdapIndex { seen, ..self.clone() };
-        for id in view.cells.uncovered(&self.seen) {
+        for id in view.cells.uncovered_keys(&self.seen) {
             if let Some(cell) = view.cells.get(&id) {
-                index.add(view, &id, cell);
+                index.index_cell(view, &id, cell);
             }
         }
         index
     }
 
     /// The keys under a term that follow `after`, in order.
-    pub(super) fn keys(&self, term: Term, after: &Arc<str>) -> impl Iterator<Item = Arc<str>> + Send + use<'_> {
+    pub(super) fn keys_after(
+        &self,
+        term: IndexTerm,
+        after: &Arc<str>,
+    ) -> impl Iterator<Item = Arc<str>> + Send + use<'_> {
         let postings = self.postings.range((Bound::Excluded((term, after.clone())), Bound::Unbounded));
         postings.take_while(move |(other, _)| *other == term).map(|(_, key)| key.clone())
     }
 
     /// Indexes all concurrent values, because the clock decides which of them counts. They are decoded here because the
     /// view would keep them in memory.
-    fn add(&mut self, view: &View, CellId { collection, id }: &CellId, cell: &Cell<Value>) {
+    fn index_cell(&mut self, view: &View, CellId { collection, id }: &CellId, cell: &Cell<Value>) {
         let mut post = |field, value: &str, key: &Arc<str>| {
-            self.postings.insert((Term::of(field, value), key.clone()));
+            self.postings.insert((IndexTerm::new(field, value), key.clone()));
         };
         for raw in cell.siblings().map(|sibling| sibling.value.raw()) {
             match *collection {
                 Profile::COLLECTION => {
-                    post(Field::UserName, &normalize_name(id), id);
+                    post(IndexedField::UserName, &normalize_name(id), id);
                     let Profile { name, email, .. } = codec::from_cbor(raw).unwrap_or_default();
-                    name.into_iter().for_each(|name| post(Field::FullName, &normalize_name(&name), id));
-                    email.into_iter().for_each(|address| post(Field::Mail, &normalize_name(&address), id));
+                    name.into_iter().for_each(|name| post(IndexedField::FullName, &normalize_name(&name), id));
+                    email.into_iter().for_each(|address| post(IndexedField::Mail, &normalize_name(&address), id));
                 }
                 Sub::COLLECTION => {
                     codec::from_cbor(raw)
                         .into_iter()
-                        .for_each(|sub: Sub| post(Field::UserUuid, &sub.to_string(), id));
+                        .for_each(|sub: Sub| post(IndexedField::UserUuid, &sub.to_string(), id));
                 }
                 FormerSubjects::COLLECTION => {
                     if let Ok(FormerSubjects { public, by_app, .. }) = codec::from_cbor(raw) {
                         public
                             .iter()
                             .chain(by_app.values())
-                            .for_each(|sub| post(Field::UserUuid, &normalize_name(sub), id));
+                            .for_each(|sub| post(IndexedField::UserUuid, &normalize_name(sub), id));
                     }
                 }
                 Membership::COLLECTION => {
                     if let Some((user, group)) = Membership::parse(id) {
-                        post(Field::Members, group, &user.into());
+                        post(IndexedField::Members, group, &user.into());
                     }
                 }
                 Group::COLLECTION => {
-                    post(Field::GroupName, &normalize_name(id), id);
-                    post(Field::GroupUuid, &group_uuid(view, id), id);
+                    post(IndexedField::GroupName, &normalize_name(id), id);
+                    post(IndexedField::GroupUuid, &group_uuid(view, id), id);
                 }
                 Alias::COLLECTION => {
-                    for (names, field) in [(Namespace::Users, Field::UserName), (Namespace::Groups, Field::GroupName)]
+                    for (names, field) in
+                        [(Namespace::Users, IndexedField::UserName), (Namespace::Groups, IndexedField::GroupName)]
                     {
                         if let Some((key, name)) = names.parse(id) {
                             post(field, name, &key.into());
@@ -137,5 +142,5 @@ impl LdapIndex {
 
 /// Groups have no stored identifier, so this is a version 8 UUID (RFC 9562) of the key, which a rename does not change.
 pub(super) fn group_uuid(view: &View, key: &str) -> String {
-    Sub::derived("symbolon 2026 entryUUID of a group", &[&view.config.cluster, key]).to_string()
+    Sub::derive_uuid("symbolon 2026 entryUUID of a group", &[&view.config.cluster, key]).to_string()
 }

@@ -25,10 +25,10 @@ mod tree;
 pub(crate) use self::bind::has_own_dn;
 pub use self::bind::{Bind, BindFault, Binding, ConfirmBind, UnconfirmedBinding};
 pub use self::dn::{AppNames, Dn, TreePosition};
-pub use self::entry::{SearchEntry, Values};
+pub use self::entry::{AttributeValues, SearchEntry};
 pub use self::filter::Filter;
 pub use self::index::LdapIndex;
-pub use self::search::{PageRequest, Scope, Search, SearchRequest, Step};
+pub use self::search::{PageRequest, Scope, Search, SearchRequest, SearchStep};
 pub use self::tree::{RootOptions, Tree};
 use crate::request::{Change, Context, Refusal};
 use crate::state::{Activity, Client, View};
@@ -105,19 +105,19 @@ impl ResultCode {
     }
 
     /// A result with this code and a diagnostic message.
-    pub const fn with(self, message: &'static str) -> LdapResult {
+    pub const fn with_message(self, message: &'static str) -> LdapResult {
         LdapResult { code: self, message }
     }
 }
 
 impl LdapResult {
     /// The operation succeeded.
-    pub const SUCCESS: LdapResult = ResultCode::Success.with("");
+    pub const SUCCESS: LdapResult = ResultCode::Success.with_message("");
     /// This node may be stale.
     pub const UNAVAILABLE: LdapResult =
-        ResultCode::Unavailable.with("this node is not ready or its data may be stale: try another node");
+        ResultCode::Unavailable.with_message("this node is not ready or its data may be stale: try another node");
     /// A bind failed. All causes have the same response, so that it reveals nothing about the account.
-    pub const INVALID_CREDENTIALS: LdapResult = ResultCode::InvalidCredentials.with("");
+    pub const INVALID_CREDENTIALS: LdapResult = ResultCode::InvalidCredentials.with_message("");
 }
 
 /// Checks that this node may answer. An app that synchronizes its users would take a stale result for deletions. LDAP
@@ -129,8 +129,8 @@ pub fn check_available(view: &View, _now: Now) -> Result<(), LdapResult> {
     if view.may(Activity::Validate) { Ok(()) } else { Err(LdapResult::UNAVAILABLE) }
 }
 
-/// Normalizes and validates a new or edited app. See [`super::prepare`].
-pub(super) fn prepare(
+/// Normalizes and validates a new or edited app. See [`super::prepare_app`].
+pub(super) fn prepare_app(
     _on: &Context<'_>,
     id: &str,
     client: Client,
@@ -146,10 +146,10 @@ pub(super) fn prepare(
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
+pub(super) fn deletion_changes(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
     Vec::new()
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::TreePosition as Place;
+pub use self::{AttributeValues as Values, SearchStep as Step, TreePosition as Place};

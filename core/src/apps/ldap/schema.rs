@@ -94,11 +94,11 @@ impl Attribute {
 
 /// The attributes that a search returns (RFC 4511, section 4.5.1.8).
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Selection(u32);
+pub(super) struct AttributeSelection(u32);
 
-impl Selection {
+impl AttributeSelection {
     /// Unknown names are ignored, so `1.1` selects nothing.
-    pub(super) fn parse(names: &[&[u8]]) -> Selection {
+    pub(super) fn parse(names: &[&[u8]]) -> AttributeSelection {
         let of_usage = |wanted: u8| {
             let all = ATTRIBUTES.iter().filter(|(_, usage, _)| usage & wanted != 0);
             all.fold(0, |bits, (attribute, ..)| bits | attribute.bit())
@@ -108,7 +108,7 @@ impl Selection {
             b"+" => of_usage(OPERATIONAL),
             name => Attribute::parse(name).map_or(0, Attribute::bit),
         });
-        Selection(bits.reduce(|all, bits| all | bits).unwrap_or_else(|| of_usage(USER)))
+        AttributeSelection(bits.reduce(|all, bits| all | bits).unwrap_or_else(|| of_usage(USER)))
     }
 
     /// The selected attributes with their usual names.

@@ -4,12 +4,12 @@
 use std::iter::Peekable;
 use std::sync::Arc;
 
-use super::condition::{Condition, Lookup};
+use super::condition::{FilterCondition, IndexLookup};
 use super::dn::TreePosition;
-use super::entry::{Entry, GroupEntry, Kind, SearchEntry};
+use super::entry::{Entry, GroupEntry, LdapEntryKind, SearchEntry};
 use super::filter::Filter;
-use super::index::{Field, Term};
-use super::schema::Selection;
+use super::index::{IndexTerm, IndexedField};
+use super::schema::AttributeSelection;
 use super::tree::Tree;
 use super::{LdapResult, ResultCode};
 use crate::state::{CollectionValue, Group, Profile, View};
@@ -29,7 +29,7 @@ pub struct SearchRequest<'a> {
     pub base: &'a str,
     /// The levels that are searched.
     pub scope: Scope,
-    /// The most entries on all pages together; 0 for no limit.
+    /// The maximum number of entries on all pages together; 0 for no limit.
     pub size_limit: u32,
     /// Whether attributes are returned without their values.
     pub types_only: bool,
@@ -57,7 +57,7 @@ pub enum Scope {
 /// The request for one page (RFC 2696).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageRequest<'a> {
-    /// The most entries on the page; 0 abandons the search.
+    /// The maximum number of entries on the page; 0 abandons the search.
     pub size: u32,
     /// The cookie of the previous page; empty for the first.
     pub cookie: &'a [u8],
@@ -65,7 +65,7 @@ pub struct PageRequest<'a> {
 
 /// The outcome of a bounded amount of work.
 #[derive(Debug)]
-pub enum Step {
+pub enum SearchStep {
     /// There is nothing to send yet.
     Continue,
     /// A matching entry.
@@ -76,39 +76,39 @@ pub enum Step {
 
 /// The parts of a tree, in the order in which they are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Section {
+enum TreeSection {
     Fixed,
     Users,
     Groups,
 }
 
 /// How far a search has come. A client may forge it, but only skips entries by doing so.
-struct Position {
+struct SearchCursor {
     /// The number of entries returned on all pages.
     count: u32,
-    section: Section,
+    section: TreeSection,
     /// The key of the last returned entry.
     key: Arc<str>,
 }
 
-type Keys<'a> = Box<dyn Iterator<Item = Arc<str>> + Send + 'a>;
+type KeyIter<'a> = Box<dyn Iterator<Item = Arc<str>> + Send + 'a>;
 
 /// A search in progress.
 pub struct Search<'a> {
     tree: &'a Tree<'a>,
-    condition: Condition,
-    selection: Selection,
+    condition: FilterCondition,
+    selection: AttributeSelection,
     types_only: bool,
     size_limit: u32,
     /// The entries that still fit on the page.
     room: u32,
-    position: Position,
+    position: SearchCursor,
     /// The base entry, if it is the only candidate.
     single: Option<Entry<'a>>,
     /// The keys of the entries that may match. The last section is the current one.
-    candidates: Vec<(Section, Keys<'a>)>,
+    candidates: Vec<(TreeSection, KeyIter<'a>)>,
     /// A group whose members are being read, the remaining candidates, and the members so far.
-    reading: Option<(GroupEntry<'a>, Keys<'a>, Vec<Arc<str>>)>,
+    reading: Option<(GroupEntry<'a>, KeyIter<'a>, Vec<Arc<str>>)>,
 }
 
 impl<'a> Search<'a> {
@@ -117,55 +117,58 @@ impl<'a> Search<'a> {
     /// # Errors
     /// The base entry does not exist or may not be read, or the cookie is invalid.
     pub fn start(tree: &'a Tree<'a>, request: &SearchRequest<'_>) -> Result<Search<'a>, LdapResult> {
-        let (base, scope) = (tree.entry(request.base)?, request.scope);
-        let position = Position::parse(request.page.map_or(&[][..], |page| page.cookie));
+        let (base, scope) = (tree.find_entry(request.base)?, request.scope);
+        let position = SearchCursor::parse(request.page.map_or(&[][..], |page| page.cookie));
         let mut search = Search {
             tree,
-            condition: Condition::of(&request.filter, tree),
-            selection: Selection::parse(&request.attributes),
+            condition: FilterCondition::from_filter(&request.filter, tree),
+            selection: AttributeSelection::parse(&request.attributes),
             types_only: request.types_only,
             size_limit: request.size_limit,
             room: request.page.map_or(u32::MAX, |page| page.size),
-            position: position.ok_or(ResultCode::ProtocolError.with("the paged results cookie is invalid"))?,
+            position: position
+                .ok_or(ResultCode::ProtocolError.with_message("the paged results cookie is invalid"))?,
             single: None,
             candidates: Vec::new(),
             reading: None,
         };
         match base {
             Entry::Root if scope != Scope::Base => {
-                return Err(ResultCode::NoSuchObject.with("search below the app's base DN"));
+                return Err(ResultCode::NoSuchObject.with_message("search below the app's base DN"));
             }
             _ if search.room == 0 => {}
             Entry::Fixed(base) => search.add_candidates(&base, scope),
-            leaf => search.single = Some(leaf).filter(|_| scope.includes(0)),
+            leaf => search.single = Some(leaf).filter(|_| scope.includes_depth(0)),
         }
         Ok(search)
     }
 
     fn add_candidates(&mut self, base: &TreePosition, scope: Scope) {
-        let (tree, Position { section: first, key: last, .. }) = (self.tree, &self.position);
+        let (tree, SearchCursor { section: first, key: last, .. }) = (self.tree, &self.position);
         let includes_children_of = |parent: TreePosition| match base {
-            TreePosition::Base => scope.includes(2),
-            _ => *base == parent && scope.includes(1),
+            TreePosition::Base => scope.includes_depth(2),
+            _ => *base == parent && scope.includes_depth(1),
         };
-        for section in [Section::Groups, Section::Users, Section::Fixed].into_iter().filter(|one| one >= first) {
+        for section in
+            [TreeSection::Groups, TreeSection::Users, TreeSection::Fixed].into_iter().filter(|one| one >= first)
+        {
             let after = if section == *first { last.clone() } else { Arc::default() };
-            let keys: Keys<'a> = match (section, tree.only_user()) {
-                (Section::Fixed, None) => {
+            let keys: KeyIter<'a> = match (section, tree.only_user()) {
+                (TreeSection::Fixed, None) => {
                     let is_in_scope = |place: &TreePosition| match place == base {
-                        true => scope.includes(0),
-                        false => *base == TreePosition::Base && scope.includes(1),
+                        true => scope.includes_depth(0),
+                        false => *base == TreePosition::Base && scope.includes_depth(1),
                     };
                     let fixed = FIXED_ENTRIES.into_iter().filter(|(key, place)| **key > *after && is_in_scope(place));
                     Box::new(fixed.map(|(key, _)| Arc::from(key)).collect::<Vec<_>>().into_iter())
                 }
-                (Section::Users, only) if includes_children_of(TreePosition::People) => match only {
+                (TreeSection::Users, only) if includes_children_of(TreePosition::People) => match only {
                     Some(user) => Box::new(Some(user.clone()).filter(|user| *user > after).into_iter()),
-                    None => keys(tree, &self.condition, Kind::User, &after),
+                    None => candidate_keys(tree, &self.condition, LdapEntryKind::User, &after),
                 },
-                (Section::Groups, only) if includes_children_of(TreePosition::Groups) => match only {
-                    Some(user) => groups_of(tree.view, user, &after),
-                    None => keys(tree, &self.condition, Kind::Group, &after),
+                (TreeSection::Groups, only) if includes_children_of(TreePosition::Groups) => match only {
+                    Some(user) => user_group_keys(tree.view, user, &after),
+                    None => candidate_keys(tree, &self.condition, LdapEntryKind::Group, &after),
                 },
                 _ => continue,
             };
@@ -174,39 +177,39 @@ impl<'a> Search<'a> {
     }
 
     /// Reads one candidate, or one member of a group.
-    pub fn step(&mut self) -> Step {
+    pub fn step(&mut self) -> SearchStep {
         let tree = self.tree;
         if let Some((group, mut keys, mut members)) = self.reading.take() {
             let Some(key) = keys.next() else {
-                return self.consider(Entry::Group(GroupEntry { members: Some(members.into()), ..group }));
+                return self.evaluate_candidate(Entry::Group(GroupEntry { members: Some(members.into()), ..group }));
             };
             if tree.view.is_member(&key, &group.key) {
-                members.extend(tree.user(key).map(|user| user.name));
+                members.extend(tree.visible_user(key).map(|user| user.name));
             }
             self.reading = Some((group, keys, members));
-            return Step::Continue;
+            return SearchStep::Continue;
         }
         if let Some(entry) = self.single.take() {
-            return self.consider(entry);
+            return self.evaluate_candidate(entry);
         }
         let Some((section, keys)) = self.candidates.last_mut() else {
-            return Step::Done(LdapResult::SUCCESS, Vec::new());
+            return SearchStep::Done(LdapResult::SUCCESS, Vec::new());
         };
         let Some(key) = keys.next() else {
             self.candidates.pop();
-            return Step::Continue;
+            return SearchStep::Continue;
         };
         let entry = match section {
-            Section::Fixed => {
+            TreeSection::Fixed => {
                 FIXED_ENTRIES.into_iter().find(|(own, _)| **own == *key).map(|(_, place)| Entry::Fixed(place))
             }
-            Section::Users => tree.user(key).map(Entry::User),
-            Section::Groups => tree.group(key).map(Entry::Group),
+            TreeSection::Users => tree.visible_user(key).map(Entry::User),
+            TreeSection::Groups => tree.visible_group(key).map(Entry::Group),
         };
-        entry.map_or(Step::Continue, |entry| self.consider(entry))
+        entry.map_or(SearchStep::Continue, |entry| self.evaluate_candidate(entry))
     }
 
-    fn consider(&mut self, entry: Entry<'a>) -> Step {
+    fn evaluate_candidate(&mut self, entry: Entry<'a>) -> SearchStep {
         let tree = self.tree;
         let matches = |entry: &Entry<'_>| self.condition.matches(entry, tree) == Some(true);
         let selects_members = || self.selection.iter().any(|(attribute, _)| attribute.lists_members());
@@ -214,50 +217,57 @@ impl<'a> Search<'a> {
             && (self.condition.needs_members() || selects_members() && matches(&entry));
         let entry = match entry {
             Entry::Group(group) if lacks_members => {
-                let keys: Keys<'a> = match tree.only_user() {
+                let keys: KeyIter<'a> = match tree.only_user() {
                     Some(user) => Box::new(std::iter::once(user.clone())),
-                    None => Box::new(tree.index.keys(Term::of(Field::Members, &group.key), &Arc::default())),
+                    None => Box::new(
+                        tree.index.keys_after(IndexTerm::new(IndexedField::Members, &group.key), &Arc::default()),
+                    ),
                 };
                 self.reading = Some((group, keys, Vec::new()));
-                return Step::Continue;
+                return SearchStep::Continue;
             }
             entry if matches(&entry) => entry,
-            _ => return Step::Continue,
+            _ => return SearchStep::Continue,
         };
         if self.size_limit > 0 && self.position.count >= self.size_limit {
-            return Step::Done(ResultCode::SizeLimitExceeded.with(""), Vec::new());
+            return SearchStep::Done(ResultCode::SizeLimitExceeded.with_message(""), Vec::new());
         }
         if self.room == 0 {
-            return Step::Done(LdapResult::SUCCESS, self.position.cookie());
+            return SearchStep::Done(LdapResult::SUCCESS, self.position.to_cookie());
         }
         let (section, key) = match &entry {
-            Entry::User(user) => (Section::Users, user.key.clone()),
-            Entry::Group(group) => (Section::Groups, group.key.clone()),
+            Entry::User(user) => (TreeSection::Users, user.key.clone()),
+            Entry::Group(group) => (TreeSection::Groups, group.key.clone()),
             Entry::Root | Entry::Subschema | Entry::Fixed(_) => {
-                let fixed = FIXED_ENTRIES.into_iter().find(|(_, place)| entry.place().as_ref() == Some(place));
-                (Section::Fixed, fixed.map_or("", |(key, _)| key).into())
+                let fixed = FIXED_ENTRIES.into_iter().find(|(_, place)| entry.position().as_ref() == Some(place));
+                (TreeSection::Fixed, fixed.map_or("", |(key, _)| key).into())
             }
         };
         self.room -= 1;
-        self.position = Position { count: self.position.count.saturating_add(1), section, key };
-        Step::Entry(entry.select(self.selection, self.types_only, tree))
+        self.position = SearchCursor { count: self.position.count.saturating_add(1), section, key };
+        SearchStep::Entry(entry.to_search_entry(self.selection, self.types_only, tree))
     }
 }
 
 /// The keys that follow `after` of all entries of one kind that may match, in order and without repetition.
-fn keys<'a>(tree: &Tree<'a>, condition: &Condition, kind: Kind, after: &Arc<str>) -> Keys<'a> {
+fn candidate_keys<'a>(
+    tree: &Tree<'a>,
+    condition: &FilterCondition,
+    kind: LdapEntryKind,
+    after: &Arc<str>,
+) -> KeyIter<'a> {
     let (view, index) = (tree.view, tree.index);
-    let Some(lookups) = condition.plan(kind) else {
-        let collection = if kind == Kind::User { Profile::COLLECTION } else { Group::COLLECTION };
+    let Some(lookups) = condition.plan_lookups(kind) else {
+        let collection = if kind == LdapEntryKind::User { Profile::COLLECTION } else { Group::COLLECTION };
         return Box::new(view.ids(collection, after).cloned());
     };
-    let list = |lookup: Lookup| -> Keys<'a> {
+    let list = |lookup: IndexLookup| -> KeyIter<'a> {
         match lookup {
-            Lookup::Indexed(term) | Lookup::Shared(term) => Box::new(index.keys(term, after)),
-            Lookup::GroupsOf(user) => groups_of(view, &user, after),
+            IndexLookup::Indexed(term) | IndexLookup::Shared(term) => Box::new(index.keys_after(term, after)),
+            IndexLookup::GroupsOf(user) => user_group_keys(view, &user, after),
         }
     };
-    let mut lists: Vec<Peekable<Keys<'a>>> = lookups.into_iter().map(|lookup| list(lookup).peekable()).collect();
+    let mut lists: Vec<Peekable<KeyIter<'a>>> = lookups.into_iter().map(|lookup| list(lookup).peekable()).collect();
     Box::new(std::iter::from_fn(move || {
         let next = lists.iter_mut().filter_map(Peekable::peek).min()?.clone();
         lists.iter_mut().for_each(|list| drop(list.next_if_eq(&next)));
@@ -266,14 +276,14 @@ fn keys<'a>(tree: &Tree<'a>, condition: &Condition, kind: Kind, after: &Arc<str>
 }
 
 /// The keys that follow `after` of a user's groups, in order.
-fn groups_of(view: &View, user: &str, after: &str) -> Keys<'static> {
+fn user_group_keys(view: &View, user: &str, after: &str) -> KeyIter<'static> {
     let groups = view.groups_of(user).filter(|group| *group > after);
     Box::new(groups.map(Arc::from).collect::<Vec<_>>().into_iter())
 }
 
 impl Scope {
     /// Whether the scope includes entries this many levels below the base.
-    fn includes(self, depth: u8) -> bool {
+    fn includes_depth(self, depth: u8) -> bool {
         match self {
             Scope::Base => depth == 0,
             Scope::OneLevel => depth == 1,
@@ -283,17 +293,17 @@ impl Scope {
     }
 }
 
-impl Position {
-    fn parse(cookie: &[u8]) -> Option<Position> {
+impl SearchCursor {
+    fn parse(cookie: &[u8]) -> Option<SearchCursor> {
         let Some((section, rest)) = cookie.split_first() else {
-            return Some(Position { count: 0, section: Section::Fixed, key: Arc::default() });
+            return Some(SearchCursor { count: 0, section: TreeSection::Fixed, key: Arc::default() });
         };
-        let section = *[Section::Fixed, Section::Users, Section::Groups].get(usize::from(*section))?;
+        let section = *[TreeSection::Fixed, TreeSection::Users, TreeSection::Groups].get(usize::from(*section))?;
         let (count, key) = rest.split_first_chunk()?;
-        Some(Position { count: u32::from_be_bytes(*count), section, key: str::from_utf8(key).ok()?.into() })
+        Some(SearchCursor { count: u32::from_be_bytes(*count), section, key: str::from_utf8(key).ok()?.into() })
     }
 
-    fn cookie(&self) -> Vec<u8> {
+    fn to_cookie(&self) -> Vec<u8> {
         [&[self.section as u8][..], &self.count.to_be_bytes(), self.key.as_bytes()].concat()
     }
 }

@@ -24,7 +24,7 @@ const TIMESTAMPS: [&str; 2] = [
     "( 2.5.18.2 NAME 'modifyTimestamp' SYNTAX 1.3.6.1.4.1.1466.115.121.1.24 USAGE directoryOperation )",
 ];
 
-pub(super) fn values(attribute: Attribute) -> Vec<String> {
+pub(super) fn attribute_values(attribute: Attribute) -> Vec<String> {
     match attribute {
         Attribute::Cn => vec!["Subschema".to_owned()],
         Attribute::ObjectClasses => CLASSES.map(str::to_owned).into(),

@@ -4,10 +4,10 @@
 use std::sync::{Arc, OnceLock};
 
 use super::bind::{Binding, has_own_dn, named_user};
-use super::condition::Condition;
+use super::condition::FilterCondition;
 use super::dn::{AppNames, Dn, TreePosition};
 use super::entry::{Entry, GroupEntry, UserEntry};
-use super::index::{Field, LdapIndex, Term};
+use super::index::{IndexTerm, IndexedField, LdapIndex};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
@@ -15,7 +15,7 @@ use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
 
-const NO_SUCH_OBJECT: LdapResult = ResultCode::NoSuchObject.with("");
+const NO_SUCH_OBJECT: LdapResult = ResultCode::NoSuchObject.with_message("");
 
 /// What the root DSE announces, which depends on the node and the port.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ impl<'a> Tree<'a> {
     ) -> Result<Tree<'a>, LdapResult> {
         check_available(view, now)?;
         let reader = binding.map(|binding| binding.recheck(view, now.wall).map(|client| (binding, client)));
-        let names = AppNames::of(binding.map_or("", Binding::app));
+        let names = AppNames::for_app(binding.map_or("", Binding::app));
         let rules = binding.map(|binding| view.app_rules(binding.app())).unwrap_or_default();
         let root = RootOptions { has_start_tls: true, publishes_base_dns: false, publishes_schema: false };
         Ok(Tree { view, index, names, root, base_dns: OnceLock::new(), reader: reader.transpose()?, rules })
@@ -69,37 +69,40 @@ impl<'a> Tree<'a> {
 
     /// The compare operation (RFC 4511, section 4.10).
     pub fn compare(&self, dn: &str, attribute: &[u8], value: &[u8]) -> LdapResult {
-        let matches = |entry: Entry<'_>| Condition::equal(attribute, value, self)?.matches(&entry, self);
-        match self.entry(dn).map(matches) {
-            Ok(Some(true)) => ResultCode::CompareTrue.with(""),
-            Ok(Some(false)) => ResultCode::CompareFalse.with(""),
-            Ok(None) => ResultCode::UndefinedAttributeType.with("unknown attribute, or invalid value"),
+        let matches =
+            |entry: Entry<'_>| FilterCondition::equality_match(attribute, value, self)?.matches(&entry, self);
+        match self.find_entry(dn).map(matches) {
+            Ok(Some(true)) => ResultCode::CompareTrue.with_message(""),
+            Ok(Some(false)) => ResultCode::CompareFalse.with_message(""),
+            Ok(None) => ResultCode::UndefinedAttributeType.with_message("unknown attribute, or invalid value"),
             Err(result) => result,
         }
     }
 
     /// The entry that an operation names. A hidden entry has the same result as a missing one.
-    pub(super) fn entry(&self, dn: &str) -> Result<Entry<'a>, LdapResult> {
+    pub(super) fn find_entry(&self, dn: &str) -> Result<Entry<'a>, LdapResult> {
         if self.root.publishes_schema && dn.eq_ignore_ascii_case(subschema::DN) {
             return Ok(Entry::Subschema);
         }
-        let dn = Dn::parse(dn).ok_or(ResultCode::InvalidDnSyntax.with("the DN is invalid or too long"))?;
+        let dn = Dn::parse(dn).ok_or(ResultCode::InvalidDnSyntax.with_message("the DN is invalid or too long"))?;
         if dn == Dn::Root {
             return Ok(Entry::Root);
         }
         if self.reader.is_none() {
-            return Err(ResultCode::InsufficientAccessRights.with("bind with the app's bind DN first"));
+            return Err(ResultCode::InsufficientAccessRights.with_message("bind with the app's bind DN first"));
         }
-        let entry = match self.place_of(dn).ok_or(NO_SUCH_OBJECT)? {
+        let entry = match self.resolve_dn(dn).ok_or(NO_SUCH_OBJECT)? {
             TreePosition::User(name) => self.find_user(&name).map(Entry::User),
-            TreePosition::Group(name) => self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group),
+            TreePosition::Group(name) => {
+                self.find_group(&name).and_then(|key| self.visible_group(key)).map(Entry::Group)
+            }
             place => Some(Entry::Fixed(place)),
         };
         entry.ok_or(NO_SUCH_OBJECT)
     }
 
-    /// The place that a DN names, if it is in this connection's app.
-    pub(super) fn place_of(&self, dn: Dn) -> Option<TreePosition> {
+    /// The position in the tree that a DN names, if it is in this connection's app.
+    pub(super) fn resolve_dn(&self, dn: Dn) -> Option<TreePosition> {
         match dn {
             Dn::InApp(app, place) if app == self.reader?.0.app() => Some(place),
             _ => None,
@@ -113,11 +116,11 @@ impl<'a> Tree<'a> {
 
     /// The visible user with this normalized name.
     pub(super) fn find_user(&self, name: &str) -> Option<UserEntry<'a>> {
-        self.user(named_user(self.view, self.reader?.1, name)?)
+        self.visible_user(named_user(self.view, self.reader?.1, name)?)
     }
 
     /// The user with this key, if they are visible.
-    pub(super) fn user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
+    pub(super) fn visible_user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
         let (view, (binding, client)) = (self.view, self.reader?);
         let (sub, profile) = view.peek_enabled_user(&key)?;
         let is_assigned = enforce(Mutant::LdapListsAllUsers, view.is_assigned(&key, sub, binding.app(), &self.rules));
@@ -140,7 +143,7 @@ impl<'a> Tree<'a> {
     pub(super) fn find_group(&self, name: &str) -> Option<Arc<str>> {
         let (view, client) = (self.view, self.reader?.1);
         let mut others = Vec::new();
-        for key in self.index.keys(Term::of(Field::GroupName, name), &"".into()) {
+        for key in self.index.keys_after(IndexTerm::new(IndexedField::GroupName, name), &"".into()) {
             let own = view.name_for_app(Some(client), Namespace::Groups, &key);
             if view.get::<Group>(&key).is_none() || normalize_name(own) != name {
                 continue;
@@ -163,7 +166,7 @@ impl<'a> Tree<'a> {
 
     /// The group with this key, if it is visible. Its members are not read yet. Users see their own groups, because
     /// apps such as Gitea search for them after binding as the user.
-    pub(super) fn group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
+    pub(super) fn visible_group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
         if self.only_user().is_some_and(|user| !self.view.is_member(user, &key)) {
             return None;
         }

@@ -16,15 +16,15 @@ pub(super) const FIELDS: &[&str] = &[
     "mcp_reuse_refresh_tokens",
 ];
 
-/// Normalizes and validates a new or edited app. See [`super::prepare`].
-pub(super) fn prepare(
+/// Normalizes and validates a new or edited app. See [`super::prepare_app`].
+pub(super) fn prepare_app(
     on: &Context<'_>,
     id: &str,
     client: Client,
     known: Option<&Client>,
 ) -> Result<(Client, Vec<Change>), Refusal> {
     let view = on.state;
-    let resource = resource(view, client.mcp_resource.as_deref().unwrap_or_default())?;
+    let resource = validate_resource_url(view, client.mcp_resource.as_deref().unwrap_or_default())?;
     let is_new_url = known.is_none_or(|known| known.mcp_resource.as_ref() != Some(&resource));
     if let Some((other, _)) = view.mcp_servers_at(&resource).first().filter(|_| is_new_url) {
         return Err(Refusal::invalid("mcp_resource", format!("the MCP server {other} already has this URL")));
@@ -54,12 +54,12 @@ fn revoke_url(view: &View, server: &Client) -> Vec<Change> {
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
+pub(super) fn deletion_changes(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
     let mark = on.state.get::<McpServerMark>(id).map(|_| Change::remove::<McpServerMark>(id));
     mark.into_iter().chain(revoke_url(on.state, client)).collect()
 }
 
-fn resource(view: &View, url: &str) -> Result<String, Refusal> {
+fn validate_resource_url(view: &View, url: &str) -> Result<String, Refusal> {
     check_https_url("mcp_resource", url)?;
     let canonical = canonical_mcp_resource(url).filter(|_| !url.contains(['?', '*']));
     let Some(url) = canonical.filter(|url| url.len() <= MAX_MCP_RESOURCE_BYTES) else {

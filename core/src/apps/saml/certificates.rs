@@ -126,11 +126,15 @@ pub(crate) fn assign_certificate(
         Some((id, _)) => (id.to_string(), Vec::new()),
         None => generate(on)?,
     };
-    changes.extend(store(on.state, app, &AppCertificates { signing, published: None, creation: client.creation })?);
+    changes.extend(store_app_certificates(
+        on.state,
+        app,
+        &AppCertificates { signing, published: None, creation: client.creation },
+    )?);
     Ok(changes)
 }
 
-fn store(view: &View, app: &str, certificates: &AppCertificates) -> Result<Vec<Change>, Refusal> {
+fn store_app_certificates(view: &View, app: &str, certificates: &AppCertificates) -> Result<Vec<Change>, Refusal> {
     let again = |id: &str| {
         Some(Change::Put(CellId::of::<SamlCertificate>(id), view.value(SamlCertificate::COLLECTION, id)?.clone()))
     };
@@ -139,7 +143,7 @@ fn store(view: &View, app: &str, certificates: &AppCertificates) -> Result<Vec<C
     Ok(changes)
 }
 
-fn require(view: &View, id: &str) -> Result<(), Refusal> {
+fn require_certificate(view: &View, id: &str) -> Result<(), Refusal> {
     view.get::<SamlCertificate>(id).map(drop).ok_or_else(|| Refusal::not_found(NOUN, id))
 }
 
@@ -154,7 +158,7 @@ impl Decision for DeleteSamlCertificate {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        require(on.state, &self.id)?;
+        require_certificate(on.state, &self.id)?;
         let users = on.state.saml_apps().filter(|(_, certificates)| certificates.ids().any(|id| id == self.id));
         let apps = users.map(|(app, _)| app).collect::<Vec<_>>().join(", ");
         if !apps.is_empty() {
@@ -180,7 +184,7 @@ impl Decision for MarkCertificateCompromised {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        require(on.state, &self.id)?;
+        require_certificate(on.state, &self.id)?;
         let is_new = !on.state.is_certificate_compromised(&self.id);
         Ok(((), is_new.then(|| Change::deny(status::SAML_CERTIFICATES, &self.id)).into_iter().collect()))
     }
@@ -209,7 +213,7 @@ impl Decision for SetAppCertificate {
         let signing = current.map(|current| current.signing.as_str());
         let published = current.and_then(|current| current.published.as_deref());
         if published != Some(id) || self.step != CertificateStep::Unpublish {
-            require(view, id)?;
+            require_certificate(view, id)?;
         }
         let (signing, published) = match (self.step, signing) {
             (CertificateStep::Unpublish, Some(signing)) if signing == id => {
@@ -227,11 +231,12 @@ impl Decision for SetAppCertificate {
             }
             (CertificateStep::Publish, Some(signing)) => (signing, Some(id)),
             (CertificateStep::Publish | CertificateStep::Activate, previous) => {
-                let is_kept = |id: &&str| !view.is_certificate_compromised(id) && require(view, id).is_ok();
+                let is_kept =
+                    |id: &&str| !view.is_certificate_compromised(id) && require_certificate(view, id).is_ok();
                 (id, previous.filter(is_kept))
             }
         };
         let next = AppCertificates { signing: signing.into(), published: published.map(Into::into), creation };
-        Ok(((), store(view, &self.app, &next)?))
+        Ok(((), store_app_certificates(view, &self.app, &next)?))
     }
 }

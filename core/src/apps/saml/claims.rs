@@ -17,17 +17,17 @@ const UNSPECIFIED_FORMAT: &str = "urn:oasis:names:tc:SAML:1.1:nameid-format:unsp
 /// The standard does not define this URI, but apps send it for [`UNSPECIFIED_FORMAT`].
 const UNSPECIFIED_ALIAS: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:unspecified";
 
-const SOURCES: [&str; 7] = ["sub", "username", "name", "given_name", "family_name", "email", "groups"];
+const ATTRIBUTE_SOURCES: [&str; 7] = ["sub", "username", "name", "given_name", "family_name", "email", "groups"];
 const CLAIM_PREFIX: &str = "claim:";
 pub(super) const DEFAULT_ATTRIBUTES: [&str; 4] = ["username", "name", "email", "groups"];
 
 const MULTI_FACTOR: [&str; 2] =
     ["https://refeds.org/profile/mfa", "http://schemas.microsoft.com/claims/multipleauthn"];
-const PASSWORD: [&str; 2] = [
+const PASSWORD_CLASSES: [&str; 2] = [
     "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
     "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",
 ];
-const KERBEROS: [&str; 2] =
+const KERBEROS_CLASSES: [&str; 2] =
     ["urn:oasis:names:tc:SAML:2.0:ac:classes:Kerberos", "urn:federation:authentication:windows"];
 const UNSPECIFIED_CONTEXT: &str = "urn:oasis:names:tc:SAML:2.0:ac:classes:unspecified";
 
@@ -46,7 +46,7 @@ pub enum NameIdSource {
 
 impl NameIdSource {
     /// The app's `saml_name_id`; `None` if this build does not know the value.
-    pub fn of(client: &Client) -> Option<NameIdSource> {
+    pub fn for_client(client: &Client) -> Option<NameIdSource> {
         match client.saml_name_id.as_deref() {
             None | Some("sub") => Some(NameIdSource::Sub),
             Some("username") => Some(NameIdSource::Username),
@@ -78,24 +78,24 @@ impl NameIdSource {
 /// The name and the source of each attribute that an app receives.
 pub fn attribute_mapping(client: &Client) -> Vec<(&str, &str)> {
     match &client.saml_attributes {
-        Some(entries) => entries.iter().map(|entry| split(entry)).collect(),
-        None => DEFAULT_ATTRIBUTES.map(split).into(),
+        Some(entries) => entries.iter().map(|entry| split_mapping(entry)).collect(),
+        None => DEFAULT_ATTRIBUTES.map(split_mapping).into(),
     }
 }
 
 /// An entry is `NAME=SOURCE`, or a source that is also the name.
-fn split(entry: &str) -> (&str, &str) {
+fn split_mapping(entry: &str) -> (&str, &str) {
     entry.rsplit_once('=').unwrap_or((entry.strip_prefix(CLAIM_PREFIX).unwrap_or(entry), entry))
 }
 
 pub(super) fn check_mapping(entries: &[String]) -> Result<(), Invalid> {
     let mut names = BTreeSet::new();
     for entry in entries {
-        let (name, source) = split(entry);
+        let (name, source) = split_mapping(entry);
         let is_source =
-            SOURCES.contains(&source) || source.strip_prefix(CLAIM_PREFIX).is_some_and(|it| !it.is_empty());
+            ATTRIBUTE_SOURCES.contains(&source) || source.strip_prefix(CLAIM_PREFIX).is_some_and(|it| !it.is_empty());
         let problem = if !is_source || name.is_empty() || name.trim() != name || !is_representable(name) {
-            let sources = SOURCES.join(", ");
+            let sources = ATTRIBUTE_SOURCES.join(", ");
             format!(
                 "{entry:?} is not a valid attribute: use NAME=SOURCE, with claim:CLAIM or one of these sources: {sources}"
             )
@@ -111,7 +111,7 @@ pub(super) fn check_mapping(entries: &[String]) -> Result<(), Invalid> {
 
 /// The attributes of a user that have values. Apps may base decisions on any value except a person's name, so values
 /// that XML cannot represent are left out instead of being altered.
-pub(super) fn attributes<'a>(
+pub(super) fn user_attributes<'a>(
     view: &View,
     client: &'a Client,
     user: &str,
@@ -142,13 +142,13 @@ pub(super) fn attributes<'a>(
 
 /// The authentication context classes that a request can ask for.
 pub(super) fn context_classes() -> impl Iterator<Item = &'static str> {
-    MULTI_FACTOR.into_iter().chain(PASSWORD).chain(KERBEROS).chain([UNSPECIFIED_CONTEXT])
+    MULTI_FACTOR.into_iter().chain(PASSWORD_CLASSES).chain(KERBEROS_CLASSES).chain([UNSPECIFIED_CONTEXT])
 }
 
 /// Whether two factors meet a request for these classes, and a password alone does not.
 pub(super) fn needs_two_factors(requested: &[&str]) -> bool {
     requested.iter().any(|class| MULTI_FACTOR.contains(class))
-        && !requested.iter().any(|class| PASSWORD.contains(class) || *class == UNSPECIFIED_CONTEXT)
+        && !requested.iter().any(|class| PASSWORD_CLASSES.contains(class) || *class == UNSPECIFIED_CONTEXT)
 }
 
 /// The class that describes a session, preferably one of the `requested` ones; `None` if the request cannot be met.
@@ -159,12 +159,12 @@ pub(super) fn context_class(session: &Session, requested: &[&str]) -> Option<&'s
     let has_used = |wanted: &str| session.amr.iter().any(|method| method == wanted);
     let applies = |class: &&str| match *class {
         class if MULTI_FACTOR.contains(&class) => session.is_mfa(),
-        class if PASSWORD.contains(&class) => has_used(amr::PASSWORD),
-        class if KERBEROS.contains(&class) => has_used(amr::KERBEROS),
+        class if PASSWORD_CLASSES.contains(&class) => has_used(amr::PASSWORD),
+        class if KERBEROS_CLASSES.contains(&class) => has_used(amr::KERBEROS),
         _ => true,
     };
     let mut candidates = context_classes().filter(|class| enforce(Mutant::SamlEchoesContext, applies(class)));
     let exact = candidates.find(|class| requested.contains(class));
-    let accepts_any = requested.is_empty() || requested.iter().any(|class| PASSWORD.contains(class));
+    let accepts_any = requested.is_empty() || requested.iter().any(|class| PASSWORD_CLASSES.contains(class));
     exact.or_else(|| context_classes().find(applies).filter(|_| accepts_any))
 }

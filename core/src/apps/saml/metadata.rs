@@ -48,7 +48,7 @@ pub struct IdentityProvider {
 
 impl IdentityProvider {
     /// `None` if there is no such SAML app, or if its signing certificate is missing.
-    pub fn of(view: &View, app: &str) -> Option<IdentityProvider> {
+    pub fn for_app(view: &View, app: &str) -> Option<IdentityProvider> {
         let (client, assigned) = (view.app_using(AppProtocol::Saml, app)?, view.app_certificates(app)?);
         let fingerprint = view.get::<SamlCertificate>(&assigned.signing)?.fingerprint();
         let certificates: Vec<&SamlCertificate> = assigned.ids().filter_map(|id| view.get(id)).collect();
@@ -59,7 +59,8 @@ impl IdentityProvider {
         let service = |binding: &str| {
             Element::new("md:SingleSignOnService").attribute("Binding", binding).attribute("Location", &endpoints.sso)
         };
-        let formats = NameIdSource::of(client).map(NameIdSource::format).into_iter().chain([TRANSIENT_FORMAT]);
+        let formats =
+            NameIdSource::for_client(client).map(NameIdSource::format).into_iter().chain([TRANSIENT_FORMAT]);
         let descriptor = Element::new("md:IDPSSODescriptor")
             .attribute("protocolSupportEnumeration", PROTOCOL_NAMESPACE)
             .attribute("WantAuthnRequestsSigned", "false")
@@ -68,11 +69,11 @@ impl IdentityProvider {
             .children([REDIRECT_BINDING, POST_BINDING].map(service));
         let root = Element::new("md:EntityDescriptor").attribute("entityID", &endpoints.entity_id).child(descriptor);
         let certificates = certificates.into_iter().map(SamlCertificate::pem).collect();
-        Some(IdentityProvider { metadata: root.canonical(), certificates, fingerprint })
+        Some(IdentityProvider { metadata: root.to_canonical_xml(), certificates, fingerprint })
     }
 }
 
-/// Reads [`IdentityProvider::of`], and asks peers about an app that is unknown here.
+/// Reads [`IdentityProvider::for_app`], and asks peers about an app that is unknown here.
 #[derive(Debug)]
 pub struct ReadIdentityProvider {
     /// The app's client ID.
@@ -85,9 +86,9 @@ impl Question for ReadIdentityProvider {
     const NAME: &'static str = "read_identity_provider";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        match IdentityProvider::of(on.state, &self.app) {
+        match IdentityProvider::for_app(on.state, &self.app) {
             Some(provider) => Outcome::answer(Some(provider)),
-            None => Outcome::Missing(on.state.newer(DataKey::Client(self.app.clone())), None),
+            None => Outcome::Missing(on.state.newer_lookup(DataKey::Client(self.app.clone())), None),
         }
     }
 }

@@ -22,8 +22,8 @@ pub(in crate::apps) const FIELDS: &[&str] = &[
     "saml_optional_attributes",
 ];
 
-/// Normalizes and validates a new or edited app. See [`crate::apps::prepare`].
-pub(in crate::apps) fn prepare(
+/// Normalizes and validates a new or edited app. See [`crate::apps::prepare_app`].
+pub(in crate::apps) fn prepare_app(
     on: &Context<'_>,
     _id: &str,
     mut client: Client,
@@ -59,7 +59,7 @@ pub(in crate::apps) fn prepare(
 }
 
 /// The further changes when an app is deleted.
-pub(in crate::apps) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
+pub(in crate::apps) fn deletion_changes(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
     on.state
         .value(AppCertificates::COLLECTION, id)
         .map(|_| Change::remove::<AppCertificates>(id))
@@ -79,7 +79,7 @@ pub(super) fn acs_url_at(client: &Client, index: u16) -> Option<&str> {
 fn check_name_id(view: &View, client: &Client, known: Option<&Client>) -> Result<(), Invalid> {
     let (field, claim) = ("saml_name_id", client.name_id_claim());
     let is_invalid = |claim: &str| claim.is_empty() || claim.trim() != claim || TOKEN_CLAIMS.contains(&claim);
-    if NameIdSource::of(client).is_none() || claim.is_some_and(is_invalid) {
+    if NameIdSource::for_client(client).is_none() || claim.is_some_and(is_invalid) {
         return Err(Invalid::new(field, "must be sub, username, email, or claim:NAME for a custom claim"));
     }
     let Some(claim) = claim.filter(|_| claim != known.and_then(Client::name_id_claim)) else { return Ok(()) };

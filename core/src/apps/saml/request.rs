@@ -11,7 +11,7 @@ use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{AppProtocol, Client, DataKey};
 use crate::uri;
 
-/// The most characters of a rejected value that the error page repeats.
+/// The maximum number of characters of a rejected value that the error page repeats.
 const EXCERPT_CHARS: usize = 300;
 /// Replaces requested values that this server does not support, which keeps the query short.
 const UNSUPPORTED: &str = "unsupported";
@@ -73,17 +73,17 @@ impl Question for AcceptRequest {
     const NAME: &'static str = "accept_saml_request";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.query(on).map_or_else(|stop| stop.outcome(Err), |query| Outcome::answer(Ok(query)))
+        self.build_query(on).map_or_else(|stop| stop.into_outcome(Err), |query| Outcome::answer(Ok(query)))
     }
 }
 
 impl AcceptRequest {
-    fn query(&self, on: &Context<'_>) -> Result<String, Rejection> {
+    fn build_query(&self, on: &Context<'_>) -> Result<String, Rejection> {
         let client = find_app(on, &self.app)?;
         check_relay_state(client, self.relay_state.as_deref())?;
         let mut pairs = vec![("client_id", self.app.clone())];
         if let Some(request) = &self.request {
-            let acs_url = self.check(on, client, request)?;
+            let acs_url = self.validate_request(on, client, request)?;
             let prompt = [(request.force_authn, "login"), (request.is_passive, "none")];
             let prompt: Vec<&str> = prompt.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)).collect();
             let format = request.name_id_format.as_deref().unwrap_or_default();
@@ -101,7 +101,7 @@ impl AcceptRequest {
     }
 
     /// Returns the URL that receives the response.
-    fn check<'a>(
+    fn validate_request<'a>(
         &self,
         on: &Context<'_>,
         client: &'a Client,
@@ -110,23 +110,27 @@ impl AcceptRequest {
         check_request_id(client, &request.id)?;
         if client.saml_entity_id.as_ref() != Some(&request.issuer) {
             let problem = "the Issuer of the SAML request does not match the app's saml_entity_id";
-            return Err(reject_after_lookup(on, &self.app, invalid(Some(client), problem, &request.issuer)));
+            return Err(reject_after_lookup(
+                on,
+                &self.app,
+                invalid_request_page(Some(client), problem, &request.issuer),
+            ));
         }
         let sso = Endpoints::new(&on.state.config.issuer, &self.app).sso;
         if let Some(destination) = request.destination.as_deref().filter(|it| !uri::are_equivalent(it, &sso)) {
             let problem = "the Destination of the SAML request is not this app's single sign-on URL";
-            return Err(invalid(Some(client), problem, destination).into());
+            return Err(invalid_request_page(Some(client), problem, destination).into());
         }
         // Responses never use HTTP-Redirect (SAML Profiles, section 4.1.2), but some libraries name the request's binding.
         if let Some(binding) = request.binding.as_deref().filter(|it| ![POST_BINDING, REDIRECT_BINDING].contains(it))
         {
             let problem = "the ProtocolBinding of the SAML request must be HTTP-POST";
-            return Err(invalid(Some(client), problem, binding).into());
+            return Err(invalid_request_page(Some(client), problem, binding).into());
         }
         match (request.acs_url.as_deref(), request.acs_index) {
             (None, Some(index)) => acs_url_at(client, index).ok_or_else(|| {
                 let problem = "the AssertionConsumerServiceIndex is not in the app's saml_acs_indexes";
-                reject_after_lookup(on, &self.app, invalid(Some(client), problem, &index.to_string()))
+                reject_after_lookup(on, &self.app, invalid_request_page(Some(client), problem, &index.to_string()))
             }),
             (url, _) => registered_url(on, &self.app, client, url),
         }
@@ -163,8 +167,13 @@ fn known_classes(requested: &[String]) -> String {
 }
 
 fn find_app<'a>(on: &Context<'a>, app: &str) -> Result<&'a Client, Rejection> {
-    let unknown =
-        || reject_after_lookup(on, app, invalid(None, "the URL does not belong to a registered SAML app", ""));
+    let unknown = || {
+        reject_after_lookup(
+            on,
+            app,
+            invalid_request_page(None, "the URL does not belong to a registered SAML app", ""),
+        )
+    };
     on.state.app_using(AppProtocol::Saml, app).ok_or_else(unknown)
 }
 
@@ -181,35 +190,45 @@ fn registered_url<'a>(
         None => urls.next(),
     };
     let problem = "the AssertionConsumerServiceURL is not in the app's saml_acs_urls";
-    found.ok_or_else(|| reject_after_lookup(on, app, invalid(Some(client), problem, requested.unwrap_or_default())))
+    found.ok_or_else(|| {
+        reject_after_lookup(on, app, invalid_request_page(Some(client), problem, requested.unwrap_or_default()))
+    })
 }
 
 fn check_request_id(client: &Client, id: &str) -> Result<(), Box<Authorization>> {
     match (1..=MAX_SAML_ID_BYTES).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => Ok(()),
-        false => {
-            Err(invalid(Some(client), "the ID of the SAML request is missing, too long or not printable ASCII", id))
-        }
+        false => Err(invalid_request_page(
+            Some(client),
+            "the ID of the SAML request is missing, too long or not printable ASCII",
+            id,
+        )),
     }
 }
 
 fn check_relay_state(client: &Client, relay_state: Option<&str>) -> Result<(), Box<Authorization>> {
     match relay_state.is_none_or(|text| text.len() <= MAX_RELAY_STATE_BYTES && is_representable(text)) {
         true => Ok(()),
-        false => Err(invalid(Some(client), "the RelayState is too long or contains control characters", "")),
+        false => {
+            Err(invalid_request_page(Some(client), "the RelayState is too long or contains control characters", ""))
+        }
     }
 }
 
 pub(super) fn malformed_query() -> Box<Authorization> {
-    invalid(None, "the SAML sign-in URL is malformed: sign in again from the app", "")
+    invalid_request_page(None, "the SAML sign-in URL is malformed: sign in again from the app", "")
 }
 
-pub(super) fn invalid(client: Option<&Client>, problem: &'static str, received: &str) -> Box<Authorization> {
+pub(super) fn invalid_request_page(
+    client: Option<&Client>,
+    problem: &'static str,
+    received: &str,
+) -> Box<Authorization> {
     let (app, received) = (client.map(|client| client.name.clone()), received.chars().take(EXCERPT_CHARS).collect());
     Box::new(Authorization::Broken { app, problem, received })
 }
 
 /// Another node may have changed the app a moment ago.
 pub(super) fn reject_after_lookup(on: &Context<'_>, app: &str, answer: Box<Authorization>) -> Rejection {
-    EarlyExit::Missing(on.state.newer(DataKey::Client(app.to_owned())), answer)
+    EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(app.to_owned())), answer)
 }

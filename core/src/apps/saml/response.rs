@@ -64,7 +64,7 @@ impl Status {
         }
     }
 
-    fn element(self) -> Element {
+    fn to_element(self) -> Element {
         let (top, second) = match self {
             Status::Success => ("Success", None),
             Status::NoPassive => ("Responder", Some("NoPassive")),
@@ -93,7 +93,7 @@ pub struct UnsignedResponse {
 }
 
 /// What an assertion states about its user.
-pub(super) struct Statements<'a> {
+pub(super) struct AssertionContent<'a> {
     pub session: &'a Session,
     pub name_id: String,
     pub name_id_format: &'static str,
@@ -114,19 +114,19 @@ pub(super) fn random_id(on: &Context<'_>) -> String {
     format!("_{}", HEXLOWER.encode(&*on.crypto.bytes::<20>()))
 }
 
-fn instant(at: Wall) -> String {
+fn format_instant(at: Wall) -> String {
     date_time(at).to_string()
 }
 
 impl ResponseBuilder<'_> {
     /// A response without an assertion.
-    pub fn status(&self, status: Status) -> UnsignedResponse {
+    pub fn status_response(&self, status: Status) -> UnsignedResponse {
         let request = self.request;
         let response = self
-            .message("samlp:Response")
+            .message_element("samlp:Response")
             .attribute("Destination", request.acs_url)
             .optional_attribute("InResponseTo", request.in_response_to)
-            .child(status.element());
+            .child(status.to_element());
         UnsignedResponse {
             status,
             user: None,
@@ -139,9 +139,9 @@ impl ResponseBuilder<'_> {
         }
     }
 
-    pub fn success(&self, statements: &Statements<'_>) -> UnsignedResponse {
+    pub fn success_response(&self, statements: &AssertionContent<'_>) -> UnsignedResponse {
         let (request, now) = (self.request, self.on.now.wall);
-        let expires = instant(now.after(ASSERTION_TTL));
+        let expires = format_instant(now.after(ASSERTION_TTL));
         let data = Element::new("saml:SubjectConfirmationData")
             .optional_attribute("InResponseTo", request.in_response_to)
             .attribute("NotOnOrAfter", &expires)
@@ -153,34 +153,34 @@ impl ResponseBuilder<'_> {
             .child(Element::new("saml:SubjectConfirmation").attribute("Method", BEARER).child(data));
         let audience = Element::new("saml:Audience").text(request.client.saml_entity_id.clone().unwrap_or_default());
         let conditions = Element::new("saml:Conditions")
-            .attribute("NotBefore", instant(now.before(CLOCK_SKEW)))
+            .attribute("NotBefore", format_instant(now.before(CLOCK_SKEW)))
             .attribute("NotOnOrAfter", expires)
             .child(Element::new("saml:AudienceRestriction").child(audience));
         let assertion = self
-            .message("saml:Assertion")
+            .message_element("saml:Assertion")
             .children([subject, conditions, self.authn_statement(statements)])
             .children(attribute_statement(&statements.attributes));
         let user = Some(statements.session.user.clone());
-        UnsignedResponse { user, assertion: Some(assertion), ..self.status(Status::Success) }
+        UnsignedResponse { user, assertion: Some(assertion), ..self.status_response(Status::Success) }
     }
 
-    fn message(&self, name: &'static str) -> Element {
+    fn message_element(&self, name: &'static str) -> Element {
         let issuer = Endpoints::new(&self.on.state.config.issuer, self.app).entity_id;
         Element::new(name)
             .attribute("ID", random_id(self.on))
-            .attribute("IssueInstant", instant(self.on.now.wall))
+            .attribute("IssueInstant", format_instant(self.on.now.wall))
             .attribute("Version", "2.0")
             .child(Element::new("saml:Issuer").text(issuer))
     }
 
-    fn authn_statement(&self, Statements { session, context_class, .. }: &Statements<'_>) -> Element {
+    fn authn_statement(&self, AssertionContent { session, context_class, .. }: &AssertionContent<'_>) -> Element {
         // The index differs for each app, and does not reveal the session ID.
         let index = Sha256::new().chain_update("saml-session-index").chain_update(session.sid).chain_update(self.app);
         let class = Element::new("saml:AuthnContextClassRef").text(*context_class);
         Element::new("saml:AuthnStatement")
-            .attribute("AuthnInstant", instant(session.authenticated))
+            .attribute("AuthnInstant", format_instant(session.authenticated))
             .attribute("SessionIndex", format!("_{}", HEXLOWER.encode(&index.finalize()[..20])))
-            .attribute("SessionNotOnOrAfter", instant(session.expires))
+            .attribute("SessionNotOnOrAfter", format_instant(session.expires))
             .child(Element::new("saml:AuthnContext").child(class))
     }
 }
@@ -204,9 +204,9 @@ impl UnsignedResponse {
         let Some(key) = crypto.jws.signing_key(JwsAlgorithm::Rs256, &self.certificate.private_key) else {
             return Authorization::NotNow("this node cannot use the app's SAML certificate: activate another one");
         };
-        let sign = |element: Element| element.signed(&*key, &self.certificate.der);
+        let sign = |element: Element| element.with_signature(&*key, &self.certificate.der);
         let response = sign(self.response.children(self.assertion.map(sign)));
-        let mut fields = vec![("SAMLResponse", STANDARD.encode(response.canonical()))];
+        let mut fields = vec![("SAMLResponse", STANDARD.encode(response.to_canonical_xml()))];
         fields.extend(self.relay_state.map(|state| ("RelayState", state)));
         Authorization::Post { app: self.app_name, address: self.acs_url, fields }
     }

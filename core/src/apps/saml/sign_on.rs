@@ -3,16 +3,17 @@
 use zeroize::Zeroizing;
 
 use super::claims::{self, NameIdSource, TRANSIENT_FORMAT};
-use super::request::{Rejection, SignOnRequest, invalid, malformed_query, reject_after_lookup};
-use super::response::{ResponseBuilder, Statements, Status, UnsignedResponse, random_id};
+use super::request::{Rejection, SignOnRequest, invalid_request_page, malformed_query, reject_after_lookup};
+use super::response::{AssertionContent, ResponseBuilder, Status, UnsignedResponse, random_id};
 use super::subject::name_id;
 use crate::apps::AppIdentity;
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{Mutant, mutate, trigger};
-use crate::oauth::{Authorization, Authorize, Form, Handover};
+use crate::oauth::{Authorization, Authorize, Form, SamlHandover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
-    Activity, AppLine, AppProtocol, Consent, DenialReason, SamlCertificate, View, list_entry_id, listed_until,
+    Activity, AppProtocol, Consent, DenialReason, RefreshTokenListing, SamlCertificate, View, list_entry_id,
+    listed_until,
 };
 
 /// Continues the sign-in that [`super::AcceptRequest`] started.
@@ -44,9 +45,9 @@ pub enum SignOnStep {
 }
 
 /// One sign-in with a valid request.
-struct Attempt<'a> {
+struct SignOnAttempt<'a> {
     responses: ResponseBuilder<'a>,
-    handover: Handover<'a>,
+    handover: SamlHandover<'a>,
     source: NameIdSource,
     name_id_format: &'static str,
 }
@@ -61,22 +62,22 @@ impl Question for SignOn {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<SignOnStep> {
-        self.read(on).unwrap_or_else(|stop| stop.outcome(SignOnStep::Page))
+        self.read(on).unwrap_or_else(|stop| stop.into_outcome(SignOnStep::Page))
     }
 }
 
 /// Whether this is the query of a SAML sign-in that needs a second factor, even in a trusted browser.
 pub fn requests_second_factor(view: &View, query: &str) -> bool {
-    let Ok(form) = Form::parse(Handover::new(query).query.as_bytes()) else { return false };
+    let Ok(form) = Form::parse(SamlHandover::new(query).query.as_bytes()) else { return false };
     form.get("client_id").is_some_and(|app| view.app_using(AppProtocol::Saml, app).is_some())
         && claims::needs_two_factors(&Vec::from_iter(form.get("acr_values").unwrap_or_default().split_whitespace()))
 }
 
-fn page(answer: Authorization) -> SignOnStep {
+fn page_step(answer: Authorization) -> SignOnStep {
     SignOnStep::Page(Box::new(answer))
 }
 
-fn respond(response: UnsignedResponse) -> SignOnStep {
+fn response_step(response: UnsignedResponse) -> SignOnStep {
     SignOnStep::Respond(Box::new(response))
 }
 
@@ -84,36 +85,36 @@ impl SignOn {
     fn read(&self, on: &Context<'_>) -> Result<Outcome<SignOnStep>, Rejection> {
         let (view, app) = (on.state, self.app.as_str());
         if !view.may(Activity::Issue(on.now)) {
-            return Ok(Outcome::answer(page(Authorization::NotNow("this node is not ready"))));
+            return Ok(Outcome::answer(page_step(Authorization::NotNow("this node is not ready"))));
         }
-        let handover = Handover::new(&self.query);
+        let handover = SamlHandover::new(&self.query);
         let form = Form::parse(handover.query.as_bytes()).map_err(|_| malformed_query())?;
         let request = SignOnRequest::read(on, app, &form)?;
         let certificate = view.app_certificates(app).and_then(|it| view.get::<SamlCertificate>(&it.signing));
         let certificate = certificate.ok_or_else(|| {
             let problem = "the app's SAML certificate is missing: activate another one";
-            reject_after_lookup(on, app, invalid(Some(request.client), problem, ""))
+            reject_after_lookup(on, app, invalid_request_page(Some(request.client), problem, ""))
         })?;
         let responses = ResponseBuilder { on, app, request: &request, certificate };
         if handover.is_cancelled() {
             return Ok(Outcome::answer(match request.in_response_to {
-                Some(_) => respond(responses.status(Status::RequestDenied)),
+                Some(_) => response_step(responses.status_response(Status::RequestDenied)),
                 // The app did not start this sign-in, so it does not expect an error.
-                None => page(Authorization::Back(Handover::local_address(view, "/ui/my-apps"))),
+                None => page_step(Authorization::Back(SamlHandover::local_address(view, "/ui/my-apps"))),
             }));
         }
-        let source = NameIdSource::of(request.client);
+        let source = NameIdSource::for_client(request.client);
         let Some((source, name_id_format)) = source.zip(source.and_then(|it| it.format_for(request.name_id_format)))
         else {
-            return Ok(Outcome::answer(respond(responses.status(Status::InvalidNameIdPolicy))));
+            return Ok(Outcome::answer(response_step(responses.status_response(Status::InvalidNameIdPolicy))));
         };
-        let attempt = Attempt { responses, handover, source, name_id_format };
+        let attempt = SignOnAttempt { responses, handover, source, name_id_format };
         let Some(cookie) = self.cookie.clone() else { return Ok(Outcome::answer(attempt.sign_in_first())) };
         Ok(match (OpenSession { cookie }).decide(on) {
             Outcome::Done { answer: Ok(session), .. } => attempt.with_session(&session),
             Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(attempt.sign_in_first()),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
-                Outcome::answer(page(Authorization::NotNow("this node is still starting")))
+                Outcome::answer(page_step(Authorization::NotNow("this node is still starting")))
             }
             Outcome::Missing(wanted, _) => Outcome::Missing(wanted, attempt.sign_in_first()),
             Outcome::Work(work) => Outcome::Work(work),
@@ -121,15 +122,15 @@ impl SignOn {
     }
 }
 
-impl Attempt<'_> {
+impl SignOnAttempt<'_> {
     /// Shows a page, or returns the status if the request is passive.
-    fn interact(&self, step: SignOnStep, status: Status) -> SignOnStep {
-        if self.responses.request.is_passive { respond(self.responses.status(status)) } else { step }
+    fn prompt_unless_passive(&self, step: SignOnStep, status: Status) -> SignOnStep {
+        if self.responses.request.is_passive { response_step(self.responses.status_response(status)) } else { step }
     }
 
     fn sign_in_first(&self) -> SignOnStep {
         let ResponseBuilder { app, request, .. } = self.responses;
-        self.interact(page(self.handover.sign_in(app, request.client)), Status::NoPassive)
+        self.prompt_unless_passive(page_step(self.handover.sign_in(app, request.client)), Status::NoPassive)
     }
 
     /// The step for a session without the requested authentication context. A user who has no second factor returns to
@@ -139,12 +140,12 @@ impl Attempt<'_> {
         let can_step_up = claims::needs_two_factors(&request.context_classes)
             && trigger(Mutant::SamlNeverStepsUp, on.state.is_enrolled(&session.user));
         if !can_step_up || request.is_passive {
-            return respond(self.responses.status(Status::NoAuthnContext));
+            return response_step(self.responses.status_response(Status::NoAuthnContext));
         }
-        page(match on.state.asks_second_factor(&session.user) {
+        page_step(match on.state.asks_second_factor(&session.user) {
             true => self.handover.sign_in(app, request.client),
             // A password would not lead to a second factor. This page offers the user's passkey.
-            false => self.handover.denial(app, request.client, session, DenialReason::NoSecondFactor),
+            false => self.handover.denial_response(app, request.client, session, DenialReason::NoSecondFactor),
         })
     }
 
@@ -157,10 +158,11 @@ impl Attempt<'_> {
         }
         if let Some(why) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {
             let status = if why == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
-            let step = self.interact(page(self.handover.denial(app, client, session, why)), status);
-            return Outcome::Missing(view.newer_use(user, app), step);
+            let step = self
+                .prompt_unless_passive(page_step(self.handover.denial_response(app, client, session, why)), status);
+            return Outcome::Missing(view.app_access_lookup(user, app), step);
         }
-        let Some(identity) = AppIdentity::of(view, client, user) else {
+        let Some(identity) = AppIdentity::for_user(view, client, user) else {
             return Outcome::answer(self.sign_in_first());
         };
         let sub = identity.subject(view, app, user);
@@ -170,25 +172,29 @@ impl Attempt<'_> {
         };
         let Some(name_id) = name_id else {
             let step = SignOnStep::NoNameId { app: client.name.clone(), user: user.to_owned(), source: self.source };
-            return Outcome::Missing(view.newer_use(user, app), self.interact(step, Status::RequestDenied));
+            return Outcome::Missing(
+                view.app_access_lookup(user, app),
+                self.prompt_unless_passive(step, Status::RequestDenied),
+            );
         };
         let Some(context_class) = claims::context_class(session, &request.context_classes) else {
             return Outcome::answer(self.step_up(session));
         };
-        let attributes = claims::attributes(view, client, user, &identity, &sub);
+        let attributes = claims::user_attributes(view, client, user, &identity, &sub);
         let statements =
-            Statements { session, name_id, name_id_format: self.name_id_format, context_class, attributes };
+            AssertionContent { session, name_id, name_id_format: self.name_id_format, context_class, attributes };
         Outcome::Done {
-            answer: respond(self.responses.success(&statements)),
-            changes: vec![listing(on, app, session)],
+            answer: response_step(self.responses.success_response(&statements)),
+            changes: vec![record_app_session(on, app, session)],
         }
     }
 }
 
 /// Adds the app to the user's list of sessions and apps, until the session ends.
-fn listing(on: &Context<'_>, app: &str, session: &Session) -> Change {
-    let line = AppLine { client: app, sid: session.sid, is_device: false, stays_connected: false };
-    let value = line.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::subjects(&session.user, app)));
+fn record_app_session(on: &Context<'_>, app: &str, session: &Session) -> Change {
+    let line = RefreshTokenListing { client: app, sid: session.sid, is_device: false, stays_connected: false };
+    let value =
+        line.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::cutoff_subjects(&session.user, app)));
     Change::Enter { entry: list_entry_id(session.sub), value, expiry: listed_until(session.expires), owner: None }
 }
 

@@ -57,8 +57,8 @@ impl fmt::Display for NameIdFault {
 /// The reason why the user gets no assertion, unless the app requests a transient `NameID`.
 pub fn name_id(view: &View, app: &str, user: &str) -> Result<String, NameIdFault> {
     let client = view.app_using(AppProtocol::Saml, app).ok_or(NameIdFault::Unusable)?;
-    let identity = AppIdentity::of(view, client, user).ok_or(NameIdFault::Unusable)?;
-    let value = match NameIdSource::of(client).ok_or(NameIdFault::Unusable)? {
+    let identity = AppIdentity::for_user(view, client, user).ok_or(NameIdFault::Unusable)?;
+    let value = match NameIdSource::for_client(client).ok_or(NameIdFault::Unusable)? {
         NameIdSource::Sub => identity.subject(view, app, user),
         NameIdSource::Username => identity.name.to_owned(),
         NameIdSource::Email => identity.email.ok_or(NameIdFault::NoEmail)?.to_owned(),

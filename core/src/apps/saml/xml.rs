@@ -17,7 +17,7 @@ const NAMESPACES: [(&str, &str); 4] = [
     ("ds", "http://www.w3.org/2000/09/xmldsig#"),
 ];
 const EXCLUSIVE_C14N: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
-const ENVELOPED: &str = "http://www.w3.org/2000/09/xmldsig#enveloped-signature";
+const ENVELOPED_SIGNATURE: &str = "http://www.w3.org/2000/09/xmldsig#enveloped-signature";
 const RSA_SHA256: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256";
 const SHA256: &str = "http://www.w3.org/2001/04/xmlenc#sha256";
 
@@ -70,26 +70,26 @@ impl Element {
     }
 
     /// The canonical form of this element on its own, which is also a complete document.
-    pub fn canonical(&self) -> String {
+    pub fn to_canonical_xml(&self) -> String {
         let mut out = String::new();
         self.write(0, &mut out);
         out
     }
 
     /// Adds an enveloped signature after the first child, which SAML requires to be the `Issuer`.
-    pub fn signed(mut self, key: &dyn JwsSigning, certificate: &[u8]) -> Element {
+    pub fn with_signature(mut self, key: &dyn JwsSigning, certificate: &[u8]) -> Element {
         let algorithm = |name, uri: &str| Element::new(name).attribute("Algorithm", uri);
-        let transforms = [ENVELOPED, EXCLUSIVE_C14N].map(|uri| algorithm("ds:Transform", uri));
+        let transforms = [ENVELOPED_SIGNATURE, EXCLUSIVE_C14N].map(|uri| algorithm("ds:Transform", uri));
         let reference = Element::new("ds:Reference")
             .attribute("URI", format!("#{}", self.attributes["ID"]))
             .child(Element::new("ds:Transforms").children(transforms))
             .child(algorithm("ds:DigestMethod", SHA256))
-            .child(Element::new("ds:DigestValue").text(STANDARD.encode(Sha256::digest(self.canonical()))));
+            .child(Element::new("ds:DigestValue").text(STANDARD.encode(Sha256::digest(self.to_canonical_xml()))));
         let signed_info = Element::new("ds:SignedInfo")
             .child(algorithm("ds:CanonicalizationMethod", EXCLUSIVE_C14N))
             .child(algorithm("ds:SignatureMethod", RSA_SHA256))
             .child(reference);
-        let value = STANDARD.encode(key.sign(signed_info.canonical().as_bytes()));
+        let value = STANDARD.encode(key.sign(signed_info.to_canonical_xml().as_bytes()));
         let parts = [signed_info, Element::new("ds:SignatureValue").text(value), key_info(certificate)];
         self.children.insert(1, Element::new("ds:Signature").children(parts));
         self
@@ -152,6 +152,6 @@ mod tests {
              <saml:Issuer xmlns:saml=\"{ASSERTION_NAMESPACE}\"><saml:Issuer></saml:Issuer></saml:Issuer>\
              </samlp:Response>"
         );
-        assert_eq!(root.canonical(), expected);
+        assert_eq!(root.to_canonical_xml(), expected);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::{Letters, is_app_password};
+use super::{ParsedPassword, is_app_password};
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
@@ -68,13 +68,13 @@ impl CreateAppPassword {
     fn check_app(&self, state: &View) -> Result<(), EarlyExit<AccountFault>> {
         let refusal = || Invalid::new("app", "choose an app that you can use and that accepts app passwords").into();
         if state.app_for_passwords(&self.client).is_none() {
-            return Err(EarlyExit::Missing(state.newer(DataKey::Client(self.client.clone())), refusal()));
+            return Err(EarlyExit::Missing(state.newer_lookup(DataKey::Client(self.client.clone())), refusal()));
         }
-        let denied = |_| EarlyExit::Missing(state.newer_use(&self.session.user, &self.client), refusal());
+        let denied = |_| EarlyExit::Missing(state.app_access_lookup(&self.session.user, &self.client), refusal());
         self.session.may_use(state, &self.client).map_err(denied)
     }
 
-    fn check(&self, state: &View, now: Wall) -> Result<(), Invalid> {
+    fn validate_request(&self, state: &View, now: Wall) -> Result<(), Invalid> {
         let older = state.members_without(Capability::APP_PASSWORDS);
         if !older.is_empty() {
             let problem = format!(
@@ -110,11 +110,11 @@ fn is_valid_name(name: &str) -> bool {
         && !name.split(|char: char| char != '-' && !char.is_ascii_alphabetic()).any(is_app_password)
 }
 
-fn removal(user: &str, id: &str) -> Change {
+fn removal_change(user: &str, id: &str) -> Change {
     Change::remove::<AppPassword>(&AppPassword::cell_id(user, id))
 }
 
-fn describe(name: &str, client: &str) -> AuditDetails {
+fn password_audit_details(name: &str, client: &str) -> AuditDetails {
     [("name", name), ("app", client)].into_iter().map(|(key, value)| (key.to_owned(), json!(value))).collect()
 }
 
@@ -131,7 +131,7 @@ impl Decision for CreateAppPassword {
     fn details(&self, before: &View) -> AuditDetails {
         let name = self.name.trim();
         let client = before.get::<Client>(&self.client).map_or("", |_| &self.client);
-        let mut details = describe(if is_valid_name(name) { name } else { "" }, client);
+        let mut details = password_audit_details(if is_valid_name(name) { name } else { "" }, client);
         details.extend(self.lifetime.map(|lifetime| ("expires_in".to_owned(), json!(lifetime.as_secs()))));
         details
     }
@@ -143,8 +143,8 @@ impl Decision for CreateAppPassword {
         }
         self.session.check_recent(on)?;
         self.check_app(state)?;
-        self.check(state, now)?;
-        let letters = Letters::generate(&on.crypto.bytes());
+        self.validate_request(state, now)?;
+        let letters = ParsedPassword::generate(&on.crypto.bytes());
         let record = AppPassword {
             name: self.name.trim().to_owned(),
             hash: letters.hash(*sub),
@@ -160,8 +160,8 @@ impl Decision for CreateAppPassword {
         // This keeps the number of a user's records within the limit.
         let invalid =
             state.stored_app_passwords(user).filter(|(_, one)| !state.is_app_password_valid(user, one, now));
-        changes.extend(invalid.map(|(id, _)| removal(user, id)));
-        Ok((CreatedAppPassword { id, password: letters.grouped() }, changes))
+        changes.extend(invalid.map(|(id, _)| removal_change(user, id)));
+        Ok((CreatedAppPassword { id, password: letters.format_in_groups() }, changes))
     }
 }
 
@@ -182,19 +182,19 @@ impl Decision for RevokeAppPasswords {
     fn details(&self, before: &View) -> AuditDetails {
         let Some(id) = &self.id else { return [("all".to_owned(), json!(true))].into_iter().collect() };
         let password = before.get::<AppPassword>(&AppPassword::cell_id(&self.user, id));
-        password.map(|password| describe(&password.name, &password.client)).unwrap_or_default()
+        password.map(|password| password_audit_details(&password.name, &password.client)).unwrap_or_default()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, user) = (on.state, self.user.as_str());
         if state.user(user).is_none() {
             return Err(EarlyExit::Missing(
-                state.newer(DataKey::User(user.into())),
+                state.newer_lookup(DataKey::User(user.into())),
                 Refusal::not_found("user", user),
             ));
         }
         let Some(id) = &self.id else {
-            let removals = state.stored_app_passwords(user).map(|(id, _)| removal(user, id));
+            let removals = state.stored_app_passwords(user).map(|(id, _)| removal_change(user, id));
             return Ok((
                 (),
                 Change::revoke(Revocation::AppPasswords(user), state).into_iter().chain(removals).collect(),
@@ -206,9 +206,9 @@ impl Decision for RevokeAppPasswords {
         }
         let cell = AppPassword::cell_id(user, id);
         match state.get::<AppPassword>(&cell) {
-            Some(_) => Ok(((), vec![removal(user, id)])),
+            Some(_) => Ok(((), vec![removal_change(user, id)])),
             None => Err(EarlyExit::Missing(
-                state.newer(DataKey::AppPassword(cell)),
+                state.newer_lookup(DataKey::AppPassword(cell)),
                 Refusal::not_found("app password", id),
             )),
         }

@@ -1,8 +1,8 @@
 //! Periodic rechecks, which revoke the access of users whose directory account was locked or removed, and update the
 //! groups of the others.
 //!
-//! A recheck has two phases. [`Recheck`] surveys all directory users in batches, and writes nothing. Each user who
-//! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] decides on that second answer.
+//! A recheck has two phases. [`Recheck`] scans all directory users in batches, and writes nothing. Each user who
+//! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] acts on that second response.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::request::{Change, Context, DirectoryResponse, Outcome, Question, Revo
 use crate::state::{Activity, CellId, CollectionValue, Credential, Membership, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
-/// The most users in one batch of a survey.
+/// The maximum number of users in one batch of an account scan.
 const BATCH_USERS: usize = 100;
 
-/// An account that a survey found in the directory.
+/// An account that a scan found in the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirectoryAccount {
     /// The user may sign in. The claims include the groups, and are `None` if those could not be read.
@@ -39,7 +39,8 @@ pub struct DirectoryBatch {
     pub is_directory_empty: bool,
 }
 
-/// The survey of one recheck. Call [`Recheck::next_batch`] and [`Recheck::receive`] in turn, then [`Recheck::finish`].
+/// The account scan of one recheck. Call [`Recheck::next_batch`] and [`Recheck::receive`] in turn, then
+/// [`Recheck::finish`].
 #[derive(Debug, Default)]
 pub struct Recheck {
     /// The last login name that was put into a batch.
@@ -67,13 +68,13 @@ pub struct DirectoryUser {
     pub name: Arc<str>,
     /// The permanent identifier in the directory.
     pub subject: String,
-    /// Whether the survey found that the user must lose access. Revoking requires both lookups to agree.
+    /// Whether the scan found that the user must lose access. Revoking requires both lookups to agree.
     may_revoke: bool,
-    /// Whether the survey found the user in no group. Removing all memberships also requires both lookups to agree.
+    /// Whether the scan found the user in no group. Removing all memberships also requires both lookups to agree.
     may_lose_all_groups: bool,
 }
 
-/// The result of a survey.
+/// The result of an account scan.
 #[derive(Debug)]
 pub struct RecheckPlan {
     /// The number of users who were checked, without those whose access was already revoked.
@@ -91,7 +92,7 @@ pub struct RecheckPlan {
 impl Recheck {
     /// The time until this node's next recheck. The nodes spread their rechecks evenly over the interval, so that a
     /// change has replicated before another node would make it again.
-    pub fn pause(view: &View, now: Wall, interval: Duration) -> Duration {
+    pub fn time_until_next(view: &View, now: Wall, interval: Duration) -> Duration {
         let interval_ms = u64::try_from(interval.as_millis()).unwrap_or(u64::MAX).clamp(10, u32::MAX.into());
         let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
         let offset_ms = interval_ms * rank / (view.pinned.len() as u64 + 1);
@@ -100,7 +101,7 @@ impl Recheck {
         Duration::from_millis(least_ms + (offset_ms + interval_ms - phase_ms) % interval_ms)
     }
 
-    /// The directory identifiers of the next users to look up, or `None` when the survey is over.
+    /// The directory identifiers of the next users to look up, or `None` when the scan is complete.
     pub fn next_batch(&mut self, view: &View) -> Option<Vec<String>> {
         if self.has_failed {
             return None;
@@ -116,20 +117,20 @@ impl Recheck {
         Some(self.batch.iter().map(|user| user.subject.clone()).collect())
     }
 
-    /// Records the directory's answer about the current batch. `None` stands for any failure, and ends the survey.
-    pub fn receive(&mut self, view: &View, now: Wall, answer: Option<DirectoryBatch>) {
+    /// Records the directory's response for the current batch. `None` stands for any failure, and ends the scan.
+    pub fn receive(&mut self, view: &View, now: Wall, response: Option<DirectoryBatch>) {
         let batch = std::mem::take(&mut self.batch);
-        let (Some(mut answer), Some(directory)) = (answer, view.directory()) else {
+        let (Some(mut response), Some(directory)) = (response, view.directory()) else {
             self.has_failed = true;
             mutate!(OutageSignsOut, { self.locked.extend(batch) });
             return;
         };
-        self.is_directory_empty |= answer.is_directory_empty;
+        self.is_directory_empty |= response.is_directory_empty;
         for user in batch {
-            let Some(account) = Account::of(view, directory, &user) else { continue };
+            let Some(account) = StoredAccount::for_user(view, directory, &user) else { continue };
             let was_revoked = account.was_revoked();
             self.checked += usize::from(!was_revoked);
-            match answer.accounts.remove(&user.subject) {
+            match response.accounts.remove(&user.subject) {
                 Some(DirectoryAccount::Active(None)) => {}
                 Some(DirectoryAccount::Active(Some(claims))) => {
                     let who = account.with_claims(claims);
@@ -148,7 +149,7 @@ impl Recheck {
         }
     }
 
-    /// Ends the survey. The recheck stops if more than a tenth of the users are missing, unless that is a single user,
+    /// Ends the scan. The recheck stops if more than a tenth of the users are missing, unless that is a single user,
     /// or if the directory seems empty. An operator overrides this for up to `accepted_missing` users.
     ///
     /// If several users would lose their groups and no user has any, the memberships are probably unreadable. They are
@@ -216,7 +217,8 @@ impl Question for RecheckUser {
         let state = on.state;
         // A node that is not ready may lack a revocation that another node has already made.
         let directory = state.directory().filter(|_| state.may(Activity::Issue(on.now)));
-        let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
+        let Some(account) = directory.and_then(|directory| StoredAccount::for_user(state, directory, &self.user))
+        else {
             return Outcome::answer(RecheckOutcome::Unchanged);
         };
         if let DirectoryResponse::Person { claims, .. } = &self.answer {
@@ -232,26 +234,26 @@ impl Question for RecheckUser {
         let known = WorkResults::from(vec![WorkResult::Attested(self.answer.clone())]);
         let (is_revoked, changes) = match directory_status(&Context { known: &known, ..*on }, &self.user.name) {
             DirectoryStatus::Active(changes) => (false, changes),
-            DirectoryStatus::Inactive if self.user.may_revoke => account.revoke(on.now.wall),
+            DirectoryStatus::Inactive if self.user.may_revoke => account.revoke_access(on.now.wall),
             DirectoryStatus::Unavailable => {
-                mutate!(OutageSignsOut, (false, Vec::new()), { account.revoke(on.now.wall) })
+                mutate!(OutageSignsOut, (false, Vec::new()), { account.revoke_access(on.now.wall) })
             }
             DirectoryStatus::Inactive | DirectoryStatus::Unmanaged | DirectoryStatus::NeedsQuery(_) => {
                 (false, Vec::new())
             }
         };
-        let answer = match is_revoked {
+        let response = match is_revoked {
             true => RecheckOutcome::Revoked,
             false if changes.is_empty() => RecheckOutcome::Unchanged,
             false => RecheckOutcome::Updated,
         };
-        Outcome::Done { answer, changes }
+        Outcome::Done { answer: response, changes }
     }
 }
 
 /// The change that removes the record of a revocation, if there is one, when the directory confirms the account again.
 /// The cutoff stays, so nothing that was revoked becomes valid.
-pub(in crate::login) fn reinstate(state: &View, directory: &Upstream, subject: &str) -> Option<Change> {
+pub(in crate::login) fn clear_revocation(state: &View, directory: &Upstream, subject: &str) -> Option<Change> {
     let id = revocation_id(directory, subject);
     state.value(UpstreamIdentity::COLLECTION, &id).map(|_| Change::remove::<UpstreamIdentity>(&id))
 }
@@ -262,19 +264,19 @@ pub(super) fn revocation_id(directory: &Upstream, subject: &str) -> String {
 }
 
 /// A directory user in the replicated state.
-struct Account<'a> {
+struct StoredAccount<'a> {
     state: &'a View,
     directory: &'a Upstream,
     user: &'a DirectoryUser,
     sub: Sub,
 }
 
-impl<'a> Account<'a> {
+impl<'a> StoredAccount<'a> {
     /// `None` if the login name no longer belongs to this directory account, as after setting a local password.
-    fn of(state: &'a View, directory: &'a Upstream, user: &'a DirectoryUser) -> Option<Account<'a>> {
+    fn for_user(state: &'a View, directory: &'a Upstream, user: &'a DirectoryUser) -> Option<StoredAccount<'a>> {
         let sub = *state.get::<Sub>(&user.name)?;
         let is_same = state.credential(&user.name)?.directory_subject() == Some(user.subject.as_str());
-        is_same.then_some(Account { state, directory, user, sub })
+        is_same.then_some(StoredAccount { state, directory, user, sub })
     }
 
     fn was_revoked(&self) -> bool {
@@ -306,7 +308,7 @@ impl<'a> Account<'a> {
 
     /// Whether the answer names a group. The HBAC group does not show that memberships are readable.
     fn has_groups(&self, who: &ExternalIdentity) -> bool {
-        who.groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
+        who.initial_groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
             || !who
                 .directory_groups(self.state, self.directory, |group| self.state.is_member(&self.user.name, group))
                 .is_empty()
@@ -320,24 +322,25 @@ impl<'a> Account<'a> {
     /// The change that removes the user from the HBAC group, if they are a member and the rules do not allow them.
     fn leave_hbac_group(&self, who: &ExternalIdentity) -> Option<Change> {
         let (name, group) = (&*self.user.name, self.hbac_group()?);
-        let must_leave = self.state.is_member(name, group) && !who.groups(self.state, self.directory).contains(group);
+        let must_leave =
+            self.state.is_member(name, group) && !who.initial_groups(self.state, self.directory).contains(group);
         must_leave.then(|| Change::remove::<Membership>(&Membership::id(name, group)))
     }
 
     fn has_other_groups(&self, who: &ExternalIdentity) -> bool {
         let name = &*self.user.name;
         // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
-        who.groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
-            || !who.memberships(self.state, self.directory, name, Some(self.sub)).is_empty()
+        who.initial_groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
+            || !who.membership_changes(self.state, self.directory, name, Some(self.sub)).is_empty()
     }
 
     /// The changes that remove the user from all groups that the directory controls.
     fn leave_groups(&self) -> Vec<Change> {
-        self.with_claims(Map::new()).memberships(self.state, self.directory, &self.user.name, Some(self.sub))
+        self.with_claims(Map::new()).membership_changes(self.state, self.directory, &self.user.name, Some(self.sub))
     }
 
     /// Returns whether there is any access to revoke, and the changes.
-    fn revoke(&self, now: Wall) -> (bool, Vec<Change>) {
+    fn revoke_access(&self, now: Wall) -> (bool, Vec<Change>) {
         let mut changes = self.leave_groups();
         if !self.may_have_access(now) {
             return (false, changes);

@@ -17,7 +17,7 @@ pub struct SlowestHashes {
 
 impl SlowestHashes {
     /// Reads all imported passwords.
-    pub fn of(view: &View) -> SlowestHashes {
+    pub fn from_view(view: &View) -> SlowestHashes {
         let mut slowest = SlowestHashes { seen: HashCursor::at_end(view), by_algorithm: BTreeMap::new() };
         view.foreign_passwords().for_each(|(_, imported)| slowest.add(&imported.hash));
         slowest
@@ -29,7 +29,7 @@ impl SlowestHashes {
         let seen = std::mem::replace(&mut self.seen, HashCursor::at_end(view));
         match seen.later_hashes(view) {
             Some(hashes) => hashes.for_each(|hash| self.add(hash)),
-            None => *self = SlowestHashes::of(view),
+            None => *self = SlowestHashes::from_view(view),
         }
     }
 
@@ -42,7 +42,11 @@ impl SlowestHashes {
         let own = self.by_algorithm.is_empty().then_some(DUMMY_HASH);
         for hash in own.into_iter().chain([text]).filter_map(|text| parse(text).ok()) {
             let key = (hash.scheme.name(), hash.scheme.digest());
-            if self.by_algorithm.get(&key).is_none_or(|known| known.scheme.work() < hash.scheme.work()) {
+            if self
+                .by_algorithm
+                .get(&key)
+                .is_none_or(|known| known.scheme.relative_cost() < hash.scheme.relative_cost())
+            {
                 self.by_algorithm.insert(key, hash);
             }
         }

@@ -23,7 +23,7 @@ const SEQUENCE: u8 = 0x30;
 const GSS_TOKEN: u8 = 0x60;
 const AP_REQ: u8 = 0x6e;
 /// The tag of the field `[0]`.
-const FIELD: u8 = 0xa0;
+const FIRST_FIELD_TAG: u8 = 0xa0;
 
 /// A well-formed token. Nothing in it has been verified.
 pub struct NegotiateToken {
@@ -56,23 +56,23 @@ impl NegotiateToken {
     }
 
     fn read(bytes: &[u8]) -> Option<NegotiateToken> {
-        let (mechanism, token) = match framed(bytes)? {
+        let (mechanism, token) = match parse_context_token(bytes)? {
             (SPNEGO, negotiation) => optimistic_token(negotiation).map(|(name, token)| (Some(name), token))?,
             _ => (None, bytes),
         };
-        let (name, message) = framed(token)?;
+        let (name, message) = parse_context_token(token)?;
         kerberos_name(name)?;
-        let ap_req = only(AP_REQ, message.strip_prefix(AP_REQ_ID)?)?;
+        let ap_req = parse_sole_element(AP_REQ, message.strip_prefix(AP_REQ_ID)?)?;
         // RFC 4120, sections 5.5.1 and 5.2.9.
-        let [Some(_), Some(_), Some(_), Some(_), Some(encrypted)] = fields(ap_req)? else { return None };
-        let [Some(_), _, Some(cipher)] = fields(encrypted)? else { return None };
-        let cipher = only(OCTET_STRING, cipher).filter(|cipher| !cipher.is_empty())?;
+        let [Some(_), Some(_), Some(_), Some(_), Some(encrypted)] = parse_fields(ap_req)? else { return None };
+        let [Some(_), _, Some(cipher)] = parse_fields(encrypted)? else { return None };
+        let cipher = parse_sole_element(OCTET_STRING, cipher).filter(|cipher| !cipher.is_empty())?;
         let hashed = mutate!(KerberosWrappingHashed, cipher, { bytes });
         Some(NegotiateToken { ap_req: ap_req.to_vec(), authenticator: Sha256::digest(hashed).into(), mechanism })
     }
 
     /// The SHA-256 hash of the authenticator's ciphertext.
-    pub fn authenticator(&self) -> [u8; 32] {
+    pub fn authenticator_hash(&self) -> [u8; 32] {
         self.authenticator
     }
 
@@ -82,28 +82,31 @@ impl NegotiateToken {
     }
 
     /// The token for `WWW-Authenticate` that returns the acceptor's output, which may be empty, to the client.
-    pub fn reply(&self, output: &[u8]) -> Vec<u8> {
+    pub fn response_token(&self, output: &[u8]) -> Vec<u8> {
         let Some(mechanism) = self.mechanism else { return output.to_vec() };
-        let completed = encode(FIELD, &[&encode(ENUMERATED, &[&[0]])]);
-        let mut fields = [completed, encode(FIELD + 1, &[&encode(OID, &[mechanism])])].concat();
+        let completed = encode(FIRST_FIELD_TAG, &[&encode(ENUMERATED, &[&[0]])]);
+        let mut fields = [completed, encode(FIRST_FIELD_TAG + 1, &[&encode(OID, &[mechanism])])].concat();
         if !output.is_empty() {
-            fields.extend(encode(FIELD + 2, &[&encode(OCTET_STRING, &[output])]));
+            fields.extend(encode(FIRST_FIELD_TAG + 2, &[&encode(OCTET_STRING, &[output])]));
         }
-        encode(FIELD + 1, &[&encode(SEQUENCE, &[&fields])])
+        encode(FIRST_FIELD_TAG + 1, &[&encode(SEQUENCE, &[&fields])])
     }
 }
 
 /// The mechanism and the contents of an initial context token (RFC 2743, section 3.1).
-fn framed(token: &[u8]) -> Option<(&[u8], &[u8])> {
-    element(OID, only(GSS_TOKEN, token)?)
+fn parse_context_token(token: &[u8]) -> Option<(&[u8], &[u8])> {
+    parse_element(OID, parse_sole_element(GSS_TOKEN, token)?)
 }
 
 /// The preferred mechanism of a `NegTokenInit`, if that is Kerberos, and the token for it. Any other choice would need
 /// a second round trip, which could reach another node.
 fn optimistic_token(negotiation: &[u8]) -> Option<(&'static [u8], &[u8])> {
-    let [Some(mechanisms), _, Some(token), _] = fields(only(FIELD, negotiation)?)? else { return None };
-    let (preferred, _) = element(OID, only(SEQUENCE, mechanisms)?)?;
-    Some((kerberos_name(preferred)?, only(OCTET_STRING, token)?))
+    let [Some(mechanisms), _, Some(token), _] = parse_fields(parse_sole_element(FIRST_FIELD_TAG, negotiation)?)?
+    else {
+        return None;
+    };
+    let (preferred, _) = parse_element(OID, parse_sole_element(SEQUENCE, mechanisms)?)?;
+    Some((kerberos_name(preferred)?, parse_sole_element(OCTET_STRING, token)?))
 }
 
 fn kerberos_name(oid: &[u8]) -> Option<&'static [u8]> {
@@ -111,10 +114,10 @@ fn kerberos_name(oid: &[u8]) -> Option<&'static [u8]> {
 }
 
 /// The fields `[0]` to `[N - 1]` of a sequence. `None` if any field is unknown, repeated or out of order.
-fn fields<const N: usize>(sequence: &[u8]) -> Option<[Option<&[u8]>; N]> {
-    let (mut rest, mut fields) = (only(SEQUENCE, sequence)?, [None; N]);
-    for (tag, field) in (FIELD..).zip(&mut fields) {
-        if let Some((contents, after)) = element(tag, rest) {
+fn parse_fields<const N: usize>(sequence: &[u8]) -> Option<[Option<&[u8]>; N]> {
+    let (mut rest, mut fields) = (parse_sole_element(SEQUENCE, sequence)?, [None; N]);
+    for (tag, field) in (FIRST_FIELD_TAG..).zip(&mut fields) {
+        if let Some((contents, after)) = parse_element(tag, rest) {
             (*field, rest) = (Some(contents), after);
         }
     }
@@ -122,12 +125,12 @@ fn fields<const N: usize>(sequence: &[u8]) -> Option<[Option<&[u8]>; N]> {
 }
 
 /// The contents of an element that nothing follows.
-fn only(tag: u8, bytes: &[u8]) -> Option<&[u8]> {
-    element(tag, bytes).filter(|(_, rest)| rest.is_empty()).map(|(contents, _)| contents)
+fn parse_sole_element(tag: u8, bytes: &[u8]) -> Option<&[u8]> {
+    parse_element(tag, bytes).filter(|(_, rest)| rest.is_empty()).map(|(contents, _)| contents)
 }
 
 /// The contents of the first element, which must have this tag and a definite length, and the bytes after it.
-fn element(tag: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+fn parse_element(tag: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (&first, rest) = bytes.strip_prefix(&[tag])?.split_first()?;
     match first {
         0..=0x7f => rest.split_at_checked(first.into()),

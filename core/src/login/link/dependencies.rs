@@ -1,16 +1,16 @@
-//! What a link depends on besides its user: the mailbox to which it was sent, and the account and role of its creator.
-//! A link is invalid once any of these has changed, even if the change is undone later.
+//! Invalidates an invitation or reset link when its recipient's mailbox, or its creator's account or role, changes.
+//! The link stays invalid even if the change is undone later.
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
 use super::{LinkCreator, LinkFault, LinkPayload};
-use crate::login::exposure::Channel;
+use crate::login::exposure::CredentialChannel;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::EarlyExit;
 use crate::state::{
-    CredentialKind, CutoffSubject, CutoffVector, DataKey, Permission, Rejection, Requirements, Revocable, Validity,
-    View,
+    CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, DataKey, Permission, Requirements, Revocable,
+    Validity, View,
 };
 
 /// The state of a link's dependencies when it was created.
@@ -32,7 +32,7 @@ pub(super) struct LinkDependencies {
 
 impl LinkDependencies {
     /// The current state of everything on which this link depends.
-    pub fn of(view: &View, payload: &LinkPayload) -> LinkDependencies {
+    pub fn for_payload(view: &View, payload: &LinkPayload) -> LinkDependencies {
         let known = |subject: Option<CutoffSubject<'_>>| {
             view.cutoffs(subject.as_slice()).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
         };
@@ -45,7 +45,7 @@ impl LinkDependencies {
         }
         let by_exposed_mail = (payload.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
         LinkDependencies {
-            cutoffs: payload.subjects().map(known),
+            cutoffs: payload.cutoff_subjects().map(known),
             role: role.to_bytes().into(),
             api_token: None,
             by_exposed_mail,
@@ -57,13 +57,13 @@ impl Revocable for LinkPayload {
     const KIND: CredentialKind = CredentialKind::Link;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        require.unexpired(self.expires())?;
-        require.cutoffs(&CutoffSubject::of_user(&self.user), &self.known_cutoffs())?;
-        require.user(&self.user, self.sub)?;
+        require.unexpired(self.expires_at())?;
+        require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known_cutoffs())?;
+        require.enabled_user(&self.user, self.sub)?;
         let recorded = self.dependencies.as_ref();
-        if let [Some(mailbox), _] = self.subjects() {
+        if let [Some(mailbox), _] = self.cutoff_subjects() {
             let by_mailbox = match recorded {
-                Some(recorded) => require.cutoff(mailbox, &recorded.cutoffs[0]),
+                Some(recorded) => require.no_new_cutoff(mailbox, &recorded.cutoffs[0]),
                 None => require.no_cutoff_since(&[mailbox], self.created),
             };
             enforce(Mutant::LinkOutlivesAddress, by_mailbox)?;
@@ -76,7 +76,7 @@ impl Revocable for LinkPayload {
         let by_sessions =
             require.creator_sessions(user, recorded.map(|recorded| &recorded.cutoffs[1][..]), self.created);
         enforce(Mutant::LinkMakerUnjudged, enforce(Mutant::LinkOutlivesMakerCutoff, by_sessions))?;
-        require.user(user, *sub).map_err(|_| Rejection::CreatorChanged)?;
+        require.enabled_user(user, *sub).map_err(|_| CredentialRejection::CreatorChanged)?;
         enforce(
             Mutant::LinkOutlivesRole,
             recorded.map_or(Ok(()), |recorded| require.creator_role(user, &recorded.role)),
@@ -86,7 +86,7 @@ impl Revocable for LinkPayload {
 
 impl LinkPayload {
     /// The mailbox and the creator, if the link depends on them.
-    fn subjects(&self) -> [Option<CutoffSubject<'_>>; 2] {
+    fn cutoff_subjects(&self) -> [Option<CutoffSubject<'_>>; 2] {
         let is_mailed = self.mailed_to.is_some() || matches!(self.creator, LinkCreator::SelfService);
         let maker = match &self.creator {
             LinkCreator::User { user, .. } => Some(CutoffSubject::User(user)),
@@ -116,7 +116,7 @@ impl LinkPayload {
         });
         if !enforce(Mutant::LinkOutlivesAddress, is_current) {
             // The address may have been set on another node a moment ago.
-            return Err(EarlyExit::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
+            return Err(EarlyExit::Missing(view.reference_lookup(DataKey::User(self.user.clone())), LinkFault::Void));
         }
         Ok(())
     }
@@ -127,16 +127,16 @@ impl LinkPayload {
     }
 
     /// Who could have used the link.
-    pub(super) fn channel(&self, view: &View) -> Channel {
+    pub(super) fn credential_channel(&self, view: &View) -> CredentialChannel {
         let is_exposed = |address: &str| view.exposure(&self.user).is_some_and(|record| record.has_address(address));
         match (&self.mailed_to, self.api_token(), &self.creator) {
             // The current settings count too, because an older build records nothing in its links.
-            (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => Channel::Lesser,
-            (Some(address), ..) if is_exposed(address) => Channel::ExposedMailbox,
-            (Some(_), ..) | (None, None, LinkCreator::Operator) => Channel::Trusted,
-            (None, Some(id), _) => Channel::of_token(view, id),
-            (None, None, LinkCreator::User { user, .. }) if view.is_admin(user) => Channel::Trusted,
-            (None, None, _) => Channel::Lesser,
+            (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => CredentialChannel::Lesser,
+            (Some(address), ..) if is_exposed(address) => CredentialChannel::ExposedMailbox,
+            (Some(_), ..) | (None, None, LinkCreator::Operator) => CredentialChannel::Trusted,
+            (None, Some(id), _) => CredentialChannel::for_token(view, id),
+            (None, None, LinkCreator::User { user, .. }) if view.is_admin(user) => CredentialChannel::Trusted,
+            (None, None, _) => CredentialChannel::Lesser,
         }
     }
 

@@ -79,7 +79,7 @@ impl Decision for MakeEnrolmentLink {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
             return Err(EarlyExit::Missing(
-                view.newer(DataKey::User(name.to_owned())),
+                view.newer_lookup(DataKey::User(name.to_owned())),
                 Refusal::not_found("user", name),
             ));
         };
@@ -111,7 +111,7 @@ impl Decision for MakeEnrolmentLink {
         let payload = payload.with_api_token(token.map(|token| &*token.id));
         let link = encrypted::encrypt_value(on, LABEL, &payload).map(|value| Link {
             address: format!("{}/ui/enroll/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
-            expires: payload.expires(),
+            expires: payload.expires_at(),
             needs_trusted_mail: true,
         });
         Ok((link, Vec::new()))

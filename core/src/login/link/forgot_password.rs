@@ -39,7 +39,7 @@ pub(super) fn allows_self_reset(view: &View, user: &str) -> bool {
 }
 
 /// No peer is asked: the delay would reveal whether a user exists.
-fn link_for(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<RequestedResetLink> {
+fn create_reset_link(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<RequestedResetLink> {
     let view = on.state;
     // Stale data may contain an address that is no longer the user's.
     if !enforce(Mutant::StaleNodeMailsLinks, view.may(Activity::Issue(on.now))) {
@@ -60,7 +60,7 @@ impl Question for ForgotPassword {
     const NAME: &'static str = "forgot_password";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        Outcome::answer(link_for(on, &self.typed, None))
+        Outcome::answer(create_reset_link(on, &self.typed, None))
     }
 }
 
@@ -70,6 +70,6 @@ impl Question for ForgotPasswordForApp {
     const NAME: &'static str = ForgotPassword::NAME;
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        Outcome::answer(link_for(on, &self.typed, self.app.as_deref()))
+        Outcome::answer(create_reset_link(on, &self.typed, self.app.as_deref()))
     }
 }

@@ -23,8 +23,8 @@ pub struct PendingInvitation<'a> {
 
 impl<'a> PendingInvitation<'a> {
     /// The user's pending invitation, validated as its link would be.
-    pub fn of(view: &'a View, user: &str, now: Wall) -> Option<PendingInvitation<'a>> {
-        let (record, payload) = stored(view, user).filter(|_| !view.has_sign_in_method(user))?;
+    pub fn for_user(view: &'a View, user: &str, now: Wall) -> Option<PendingInvitation<'a>> {
+        let (record, payload) = stored_invitation(view, user).filter(|_| !view.has_sign_in_method(user))?;
         let validity = payload.validate(view, now);
         let status = match &validity {
             Ok(()) => record.delivery.code(),
@@ -35,12 +35,16 @@ impl<'a> PendingInvitation<'a> {
     }
 }
 
-fn stored<'a>(view: &'a View, user: &str) -> Option<(&'a SentInvitation, LinkPayload)> {
+fn stored_invitation<'a>(view: &'a View, user: &str) -> Option<(&'a SentInvitation, LinkPayload)> {
     let record = view.of_user::<SentInvitation>(user, user).filter(|_| view.knows(SentInvitation::COLLECTION))?;
     Some((record, codec::from_cbor(&record.content).ok()?))
 }
 
-fn record(view: &View, payload: &LinkPayload, delivery: InvitationDelivery) -> Result<Vec<Change>, Refusal> {
+fn invitation_changes(
+    view: &View,
+    payload: &LinkPayload,
+    delivery: InvitationDelivery,
+) -> Result<Vec<Change>, Refusal> {
     let content = codec::to_cbor(payload).into();
     let record = SentInvitation { sub: payload.sub, content, delivery, problem: String::new() };
     let change = Change::put(payload.user.as_str(), &record)?;
@@ -77,7 +81,7 @@ impl Decision for RecordInvitation {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        Ok(((), record(on.state, &self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
+        Ok(((), invitation_changes(on.state, &self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
     }
 }
 
@@ -109,7 +113,7 @@ pub enum InvitationOutcome {
 }
 
 impl InviteOnce {
-    fn request(&self) -> MakeLink {
+    fn link_request(&self) -> MakeLink {
         MakeLink { user: self.user.clone(), purpose: LinkPurpose::Invitation, maker: self.maker.clone() }
     }
 }
@@ -121,7 +125,7 @@ impl Decision for InviteOnce {
     const NAME: &'static str = MakeLink::NAME;
 
     fn subject(&self) -> String {
-        self.request().subject()
+        self.link_request().subject()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<InvitationOutcome> {
@@ -131,9 +135,9 @@ impl Decision for InviteOnce {
         if on.state.user(&self.user).is_some_and(|user| user.is_disabled) {
             return Ok((InvitationOutcome::Disabled, Vec::new()));
         }
-        let payload = self.request().build_payload(on, self.address.as_deref())?;
+        let payload = self.link_request().build_payload(on, self.address.as_deref())?;
         // A link that was only shown may have been lost with the response.
-        if let Some(pending) = PendingInvitation::of(on.state, &self.user, on.now.wall)
+        if let Some(pending) = PendingInvitation::for_user(on.state, &self.user, on.now.wall)
             && pending.is_valid
             && self.replaces != Some(pending.created)
             && trigger(
@@ -146,7 +150,7 @@ impl Decision for InviteOnce {
         let link = payload.encrypt(on).ok_or(Refusal::Unavailable)?;
         let delivery =
             if self.address.is_some() { InvitationDelivery::Unconfirmed } else { InvitationDelivery::Link };
-        Ok((InvitationOutcome::Created(link, payload.created), record(on.state, &payload, delivery)?))
+        Ok((InvitationOutcome::Created(link, payload.created), invitation_changes(on.state, &payload, delivery)?))
     }
 }
 
@@ -162,7 +166,7 @@ pub struct RecordDelivery {
 }
 
 impl RecordDelivery {
-    fn delivery(&self) -> InvitationDelivery {
+    fn delivery_status(&self) -> InvitationDelivery {
         if self.problem.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Emailed }
     }
 }
@@ -178,15 +182,16 @@ impl Decision for RecordDelivery {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        audit_details(&self.user, self.delivery())
+        audit_details(&self.user, self.delivery_status())
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let Some((record, _)) = stored(on.state, &self.user).filter(|(_, payload)| payload.created == self.created)
+        let Some((record, _)) =
+            stored_invitation(on.state, &self.user).filter(|(_, payload)| payload.created == self.created)
         else {
             return Ok(((), Vec::new()));
         };
-        let delivery = self.delivery();
+        let delivery = self.delivery_status();
         let printable = |char: char| if char.is_ascii_graphic() || char.is_alphanumeric() { char } else { ' ' };
         let mut problem: String = self.problem.as_deref().unwrap_or_default().chars().map(printable).collect();
         problem.truncate(problem.floor_char_boundary(SentInvitation::MAX_PROBLEM_BYTES));

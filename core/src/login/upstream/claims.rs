@@ -12,7 +12,7 @@ impl ExternalIdentity {
     /// Applies the provider's claim mapping. A standard claim whose source is missing is removed.
     pub(crate) fn map_claims(upstream: &Upstream, claims: &mut Map<String, Value>) {
         let mapped: Vec<_> =
-            upstream.claims.iter().map(|(claim, source)| (claim, find(claims, source).cloned())).collect();
+            upstream.claims.iter().map(|(claim, source)| (claim, find_claim(claims, source).cloned())).collect();
         // The provider's flag applies only to its `email` claim.
         if mapped.iter().any(|(claim, value)| *claim == "email" && value.as_ref() != claims.get("email")) {
             claims.remove("email_verified");
@@ -27,7 +27,7 @@ impl ExternalIdentity {
 
     /// Whether the provider sent its groups claim, even if that is empty.
     pub fn has_groups_claim(&self, upstream: &Upstream) -> bool {
-        find(&self.claims, &upstream.groups_claim).is_some()
+        find_claim(&self.claims, &upstream.groups_claim).is_some()
     }
 
     /// Whether the provider leaves the groups out because there are too many. Entra ID does so, and names an address where they could be asked for.
@@ -52,7 +52,7 @@ impl ExternalIdentity {
 
     /// The names in a claim: one string, the strings in an array, or the keys of an object that are not false or null.
     pub(super) fn list_claim(&self, claim: &str) -> Vec<&str> {
-        match find(&self.claims, claim) {
+        match find_claim(&self.claims, claim) {
             Some(Value::String(value)) => vec![value.as_str()],
             Some(Value::Array(values)) => values.iter().filter_map(Value::as_str).collect(),
             Some(Value::Object(values)) => {
@@ -66,8 +66,8 @@ impl ExternalIdentity {
 
 /// Finds a claim by its name or by a path such as `realm_access.roles`. Names may contain dots themselves, as URLs do,
 /// so the longest matching name wins at each level.
-fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
-    let below = |(dot, _)| find(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]);
+fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    let below = |(dot, _)| find_claim(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]);
     claims.get(path).or_else(|| path.rmatch_indices('.').find_map(below))
 }
 

@@ -8,12 +8,12 @@ use super::{ExternalIdentity, is_directory};
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
-use crate::state::{Claimant, Group, Membership, Namespace, Sub, UpstreamIdentity, View};
+use crate::state::{Group, Membership, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
 
 impl ExternalIdentity {
     /// The changes that put a user into the groups that the provider names, and take them out of the other groups that
     /// the provider manages. If there are too many groups for the provider to name, nothing changes.
-    pub(in crate::login) fn memberships(
+    pub(in crate::login) fn membership_changes(
         &self,
         state: &View,
         upstream: &Upstream,
@@ -27,7 +27,7 @@ impl ExternalIdentity {
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
         let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
-        let granted = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
+        let granted = sub.map(|sub| state.groups_from_account(&account, user, sub)).unwrap_or_default();
         // A group that has become a role group keeps the members that the directory added before.
         let is_kept = |group: &str| granted.contains(group) && belongs(group) && !mapped.contains(group);
         let own = self.directory_groups(state, upstream, is_kept);
@@ -57,7 +57,7 @@ impl ExternalIdentity {
     }
 
     /// The groups that this user would receive at their first sign-in.
-    pub(in crate::login) fn groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
+    pub(in crate::login) fn initial_groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
         self.directory_groups(state, upstream, |_| false)
             .into_iter()
             .chain(self.mapped_groups(state, upstream))
@@ -79,7 +79,7 @@ impl ExternalIdentity {
         let named = self.list_claim(&upstream.groups_claim);
         let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
         let keys = mapped.map(|(_, group)| state.group_key(group));
-        keys.filter(|group| is_usable(state, group, Claimant::Automation)).map(str::to_owned).collect()
+        keys.filter(|group| is_usable(state, group, NameClaimant::Automation)).map(str::to_owned).collect()
     }
 
     /// Returns the local groups named after the user's directory groups. A name without an exact match resolves to
@@ -105,7 +105,7 @@ impl ExternalIdentity {
         let is_lookalike =
             |name: &str| state.get::<Group>(name).is_none() && state.maps_to_role_group(name) && !is_kept(name);
         let is_ordinary = |name: &String| {
-            !is_role_group(name) && !is_lookalike(name) && is_usable(state, name, Claimant::Directory)
+            !is_role_group(name) && !is_lookalike(name) && is_usable(state, name, NameClaimant::Directory)
         };
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
@@ -115,7 +115,7 @@ impl ExternalIdentity {
 }
 
 /// Whether a group with this key exists or can be created.
-fn is_usable(state: &View, name: &str, by: Claimant<'_>) -> bool {
+fn is_usable(state: &View, name: &str, by: NameClaimant<'_>) -> bool {
     state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, by).is_ok()
 }
 
@@ -134,7 +134,7 @@ fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeS
         wanted.iter().map(String::as_str).filter(|group| state.get::<Group>(group).is_none()).collect();
     let group = Group { description: Some(format!("From {}", upstream.name)), ..Group::default() };
     let created = missing.iter().filter_map(|name| Change::put(*name, &group).ok());
-    let own = Membership::prefix(user);
+    let own = Membership::id_prefix(user);
     let left_behind = state.memberships_in(&missing).filter(|id| !id.starts_with(&own));
     let aliases = missing.iter().flat_map(|name| state.alias_cells(Namespace::Groups, name)).map(Change::Remove);
     created.chain(left_behind.map(Change::remove::<Membership>)).chain(aliases).collect()

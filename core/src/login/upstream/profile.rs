@@ -1,5 +1,5 @@
-//! The profile of a user whom a provider or the directory created. Display names and the email address follow that
-//! source at each sign-in. Accounts that the user linked later change neither.
+//! Synchronizes a user's display names and email address, at each sign-in, with the provider or directory that
+//! created the user. Accounts that the user linked later change neither.
 //!
 //! A record of the address that the source sent last lets the source withdraw exactly what it gave. An address or a
 //! verification that an administrator added stays while the source has none of its own.
@@ -27,7 +27,7 @@ impl ExternalIdentity {
         user: &str,
         sub: Sub,
     ) -> Result<Vec<Change>, Invalid> {
-        let address = self.address(state, upstream, user);
+        let address = self.source_address(state, upstream, user);
         let profile = Profile {
             sub: Some(sub),
             picture: self.string_claim("picture").filter(|picture| picture.starts_with("https://")),
@@ -37,14 +37,14 @@ impl ExternalIdentity {
             email_verified: address.email.as_ref().map(|_| address.is_verified),
             ..self.with_names(Profile::default())
         };
-        Ok(vec![Change::put(user, &profile)?, self.record(upstream, user, sub, &address)?])
+        Ok(vec![Change::put(user, &profile)?, self.record_source(upstream, user, sub, &address)?])
     }
 
     /// The changes that update a user's profile. There are none unless this account created the user.
     pub(super) fn update_profile(&self, state: &View, upstream: &Upstream, name: &str) -> Vec<Change> {
         let Some(user) = state.user(name) else { return Vec::new() };
         let Some(last) = self.last_addresses(state, upstream, name, &user) else { return Vec::new() };
-        let (former, address) = (user.profile, self.address(state, upstream, name));
+        let (former, address) = (user.profile, self.source_address(state, upstream, name));
         let mut profile = self.with_names(former.clone());
         let mut given = last.iter().filter(|last| last.email.is_some() && last.email == former.email);
         match &address.email {
@@ -68,7 +68,7 @@ impl ExternalIdentity {
             changes.extend(Change::revoke(Revocation::Mailbox(name), state));
         }
         if last.iter().any(|last| *last != address) {
-            changes.extend(self.record(upstream, name, user.sub, &address).ok());
+            changes.extend(self.record_source(upstream, name, user.sub, &address).ok());
         }
         changes
     }
@@ -86,7 +86,7 @@ impl ExternalIdentity {
     }
 
     /// The address in these claims. It is unverified if it is another user's verified address.
-    fn address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
+    fn source_address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
         let email = self.string_claim("email").filter(|email| email.contains('@'));
         let is_free = |email: &str| enforce(Mutant::SourceTakesAddress, !state.is_address_of_another(email, user));
         let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
@@ -117,7 +117,7 @@ impl ExternalIdentity {
         let is_source = is_directory(state, upstream)
             || enforce(
                 Mutant::LinkedAccountUpdatesProfile,
-                user.sub == Sub::of_upstream(&state.config.cluster, &account, None),
+                user.sub == Sub::for_upstream_user(&state.config.cluster, &account, None),
             );
         let shown = Some(identity.name.clone());
         let is_other_name = shown == self.string_claim("preferred_username") || identity.name == self.subject;
@@ -131,7 +131,13 @@ impl ExternalIdentity {
     }
 
     /// The change that records this account as a user's source, with the address that it provided.
-    fn record(&self, upstream: &Upstream, user: &str, sub: Sub, address: &SourceAddress) -> Result<Change, Invalid> {
+    fn record_source(
+        &self,
+        upstream: &Upstream,
+        user: &str,
+        sub: Sub,
+        address: &SourceAddress,
+    ) -> Result<Change, Invalid> {
         let record = UpstreamIdentity {
             name: address.email.clone().unwrap_or_default(),
             is_email_verified: Some(address.is_verified),

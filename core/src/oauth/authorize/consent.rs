@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 
 use zeroize::Zeroizing;
 
-use super::params::Params;
-use super::progress::{self, Progress};
+use super::params::AuthorizationParams;
+use super::progress::{self, RequestProgress};
 use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
-use super::unverified::evictions;
+use super::unverified::evict_old_clients;
 use super::{Authorization, AuthorizationRequest};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{Mutant, trigger};
 use crate::oauth::authorization_details;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question, Revocation};
-use crate::state::{Client, Consent, DataKey, Mark, MissingData, Scope, WriteKind};
+use crate::state::{Client, Consent, DataKey, MissingData, RevocationMark, Scope, WriteKind};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +83,7 @@ impl AuthorizationRequest<'_> {
             return self.issue_code(session);
         }
         let answer = match params.prompt_none {
-            true => redirect.refuse(on, "consent_required", "user consent is required"),
+            true => redirect.respond_with_error(on, "consent_required", "user consent is required"),
             false => self.consent_page(session, stored),
         };
         match asks_always {
@@ -91,14 +91,14 @@ impl AuthorizationRequest<'_> {
             // The user may have consented on another node.
             false => {
                 let id = Consent::id(&session.user, &redirect.key);
-                Outcome::Missing(on.state.newer(DataKey::Consent(id)), answer)
+                Outcome::Missing(on.state.newer_lookup(DataKey::Consent(id)), answer)
             }
         }
     }
 
     fn consent_page(&self, session: &Session, stored: Option<&Consent>) -> Authorization {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
-        let progress = self.progress.clone().unwrap_or_else(|| Progress::new(on, self.query));
+        let progress = self.progress.clone().unwrap_or_else(|| RequestProgress::new(on, self.query));
         let progress = progress.shown_to(session);
         let Some(request) = progress.append_to(on, self.query) else {
             return Authorization::NotNow("this node is not ready");
@@ -114,20 +114,25 @@ impl AuthorizationRequest<'_> {
             user: session.user.clone(),
             scopes: scopes.iter().map(|name| scope(name)).collect(),
             claims,
-            details: params.details.iter().map(authorization_details::describe).collect(),
+            details: params.details.iter().map(authorization_details::describe_detail).collect(),
             request,
             mcp: params.mcp.as_ref().map(|mcp| McpConsent {
                 server: mcp.name.clone(),
                 resource: mcp.resource.clone(),
                 publisher: redirect.publisher().map(str::to_owned),
-                is_local: crate::uri::is_on_this_machine(redirect.uri),
+                is_local: crate::uri::is_loopback_or_private_scheme(redirect.uri),
             }),
         }))
     }
 }
 
 /// The consent that this request asks for, as its page shows it.
-fn requested_consent(on: &Context<'_>, session: &Session, params: &Params<'_>, redirect: &Redirect<'_>) -> Consent {
+fn requested_consent(
+    on: &Context<'_>,
+    session: &Session,
+    params: &AuthorizationParams<'_>,
+    redirect: &Redirect<'_>,
+) -> Consent {
     let to_set = |to_set: &[String]| to_set.iter().cloned().collect::<BTreeSet<_>>();
     Consent {
         scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect(),
@@ -156,8 +161,8 @@ impl Question for GrantConsent {
             Outcome::Missing(wanted, _) => return Outcome::Missing(wanted, None),
             Outcome::Work(work) => return Outcome::Work(work),
         };
-        let (query, mark) = progress::split(&self.request);
-        let progress = mark.and_then(|mark| Progress::open(on, query, mark));
+        let (query, mark) = progress::split_progress(&self.request);
+        let progress = mark.and_then(|mark| RequestProgress::open(on, query, mark));
         let Some(progress) = progress.filter(|progress| progress.was_shown_to(&session)) else {
             return none();
         };
@@ -167,7 +172,7 @@ impl Question for GrantConsent {
             Err(EarlyExit::Work(work)) => return Outcome::Work(work),
             Err(_) => return none(),
         };
-        let Ok(params) = Params::read(on, &raw, &redirect) else { return none() };
+        let Ok(params) = AuthorizationParams::read(on, &raw, &redirect) else { return none() };
         let Some(next) = progress.with_consent().append_to(on, query) else { return none() };
         match store_consent(on, &session, &params, &redirect) {
             Some(changes) => Outcome::Done { answer: Some(next), changes },
@@ -180,13 +185,13 @@ impl Question for GrantConsent {
 fn store_consent(
     on: &Context<'_>,
     session: &Session,
-    params: &Params<'_>,
+    params: &AuthorizationParams<'_>,
     redirect: &Redirect<'_>,
 ) -> Option<Vec<Change>> {
     let (user, key) = (session.user.as_str(), &*redirect.key);
     let mut consent = Consent {
-        known: on.state.cutoffs(&Consent::subjects(user, key)).to_text(),
-        marks: Some(on.state.known_marks(&Mark::of_access(user, key))),
+        known: on.state.cutoffs(&Consent::cutoff_subjects(user, key)).to_text(),
+        marks: Some(on.state.known_marks(&RevocationMark::of_access(user, key))),
         given: on.now.wall,
         sub: Some(session.sub),
         client_name: (!redirect.is_stored()).then(|| {
@@ -205,8 +210,8 @@ fn store_consent(
     }
     let put = |consent: &Consent| Change::put(Consent::id(user, key), consent).ok();
     // If the combined consent is too large, the earlier one is dropped and the user is asked about it again.
-    let change = put(&consent.clone().with(on.state.consent(user, key))).or_else(|| put(&consent))?;
-    let evicted = if redirect.is_stored() { Vec::new() } else { evictions(on, session, key) };
+    let change = put(&consent.clone().merged_with(on.state.consent(user, key))).or_else(|| put(&consent))?;
+    let evicted = if redirect.is_stored() { Vec::new() } else { evict_old_clients(on, session, key) };
     Some([change].into_iter().chain(evicted).collect())
 }
 
@@ -227,7 +232,7 @@ impl Question for RevokeConsent {
         let RevokeConsent { user, client } = self;
         let id = Consent::id(user, client);
         if on.state.get::<Consent>(&id).is_none() {
-            let wanted = on.state.newer(DataKey::Consent(id.clone()));
+            let wanted = on.state.newer_lookup(DataKey::Consent(id.clone()));
             if !on.known.is_not_found(&wanted) {
                 return Outcome::Missing(wanted, ());
             }
@@ -235,7 +240,7 @@ impl Question for RevokeConsent {
             // reached has received the consent. Only an app that does not exist has no tokens.
             if on.state.get::<Client>(client).is_none() {
                 // Every peer has to answer: one that cannot be reached may know the client and the consent.
-                let wanted = on.state.newer(DataKey::Client(client.clone()));
+                let wanted = on.state.newer_lookup(DataKey::Client(client.clone()));
                 return Outcome::Missing(MissingData { of_all: true, ..wanted }, ());
             }
         }

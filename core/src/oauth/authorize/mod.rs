@@ -20,7 +20,7 @@ pub use progress::ConfirmSignIn;
 pub use pushed::{ParResponse, PushRequest};
 pub use reauthentication::NeedsFreshSignIn;
 pub use redirect::App;
-pub(crate) use saml_handover::Handover;
+pub(crate) use saml_handover::SamlHandover;
 pub(crate) use site::site_sign_in_url;
 
 use std::time::Duration;
@@ -30,11 +30,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use self::params::Params;
-use self::progress::Progress;
+use self::params::AuthorizationParams;
+use self::progress::RequestProgress;
 use self::pushed::RawParams;
 use self::redirect::Redirect;
-use super::grants::{Code, SignIn};
+use super::grants::{CodePayload, SignIn};
 use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
 use crate::login::{OpenSession, Session, SessionFault};
@@ -128,23 +128,23 @@ struct AuthorizationRequest<'a> {
     query: &'a str,
     raw: &'a RawParams,
     redirect: Redirect<'a>,
-    params: Params<'a>,
-    progress: Option<Progress>,
+    params: AuthorizationParams<'a>,
+    progress: Option<RequestProgress>,
 }
 
 impl Authorize {
     /// The request in this query, from a browser with this session cookie.
     pub fn new(query: &str, cookie: Option<Zeroizing<String>>) -> Authorize {
-        let (query, progress) = progress::split(query);
+        let (query, progress) = progress::split_progress(query);
         Authorize { query: query.to_owned(), progress: progress.map(str::to_owned), cookie }
     }
 
     /// Builds the query with which the user denies a request, at any stage.
-    pub fn refusal(query: &str) -> String {
+    pub fn denial_query(query: &str) -> String {
         let form = Form::read(query.as_bytes()).unwrap_or_default();
         // For an MCP client, the progress stays as proof that the user saw the consent page.
-        let keeps_progress = form.get("client_id").is_some_and(|id| McpClientKind::of(id).is_some());
-        progress::refusal_query(if keeps_progress { query } else { progress::split(query).0 })
+        let keeps_progress = form.get("client_id").is_some_and(|id| McpClientKind::from_client_id(id).is_some());
+        progress::refusal_query(if keeps_progress { query } else { progress::split_progress(query).0 })
     }
 }
 
@@ -154,48 +154,50 @@ impl Question for Authorize {
     const NAME: &'static str = "authorize";
 
     fn subject(&self) -> String {
-        self.client()
+        self.client_label()
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Authorization> {
-        self.read(on).unwrap_or_else(|stop| stop.outcome(|answer| *answer))
+        self.read(on).unwrap_or_else(|stop| stop.into_outcome(|answer| *answer))
     }
 }
 
 impl Authorize {
     /// Reads the request, and answers it. The answer in a [`EarlyExit`] never redirects the browser to an app.
     fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, EarlyExit<Box<Authorization>>> {
-        if site::is_request(&self.query) {
+        if site::is_site_request(&self.query) {
             return site::authorize(on, &self.query, self.cookie.clone());
         }
-        let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
+        let progress = self.progress.as_deref().and_then(|mark| RequestProgress::open(on, &self.query, mark));
         let raw = RawParams::read(on, &self.query, progress.is_some())?;
         if let Some(answer) = self.hand_over_to_saml(on.state, &raw.form) {
             return Ok(Outcome::answer(answer));
         }
-        if let Some(outcome) = self.before_fetching(on, &raw.form) {
+        if let Some(outcome) = self.sign_in_before_fetch(on, &raw.form) {
             return Ok(outcome);
         }
         let mut redirect = Redirect::read(on, &raw.form)?;
-        if let Some(reason) = self.progress.as_deref().and_then(progress::refusal) {
+        if let Some(reason) = self.progress.as_deref().and_then(progress::denial_description) {
             redirect.returns_errors = redirect.returns_errors || self.is_refused_by_user(on);
-            return Ok(Outcome::answer(redirect.refuse(on, "access_denied", reason)));
+            return Ok(Outcome::answer(redirect.respond_with_error(on, "access_denied", reason)));
         }
-        let params = match Params::read(on, &raw, &redirect) {
+        let params = match AuthorizationParams::read(on, &raw, &redirect) {
             Ok(params) => params,
-            Err(fault) => return Ok(Outcome::answer(redirect.refuse(on, fault.error, &fault.description))),
+            Err(fault) => {
+                return Ok(Outcome::answer(redirect.respond_with_error(on, fault.error, &fault.description)));
+            }
         };
         // The progress is bound to the exact query, so `ui_locales` can be added only before there is any progress.
         let query = if progress.is_none() { raw.with_languages(&self.query) } else { self.query.as_str().into() };
         let request = AuthorizationRequest { on, query: &query, raw: &raw, redirect, params, progress };
-        let Some(cookie) = self.cookie.clone() else { return Ok(request.answer(None)) };
+        let Some(cookie) = self.cookie.clone() else { return Ok(request.decide_response(None)) };
         Ok(match (OpenSession { cookie }).decide(on) {
-            Outcome::Done { answer: Ok(session), .. } => request.answer(Some(&session)),
-            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => request.answer(None),
+            Outcome::Done { answer: Ok(session), .. } => request.decide_response(Some(&session)),
+            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => request.decide_response(None),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
                 Outcome::answer(Authorization::NotNow("this node is still starting"))
             }
-            Outcome::Missing(wanted, _) => match request.answer(None) {
+            Outcome::Missing(wanted, _) => match request.decide_response(None) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Outcome::Missing(wanted, answer),
                 Outcome::Work(work) => Outcome::Work(work),
             },
@@ -205,8 +207,9 @@ impl Authorize {
 }
 
 impl AuthorizationRequest<'_> {
-    fn answer(&self, session: Option<&Session>) -> Outcome<Authorization> {
-        let refuse = |error, description| Outcome::answer(self.redirect.refuse(self.on, error, description));
+    fn decide_response(&self, session: Option<&Session>) -> Outcome<Authorization> {
+        let refuse =
+            |error, description| Outcome::answer(self.redirect.respond_with_error(self.on, error, description));
         let is_expected = |session: &Session| {
             let sub =
                 pairwise::subject(self.on.state, self.redirect.id, &self.redirect.client, &session.user, session.sub)
@@ -217,7 +220,7 @@ impl AuthorizationRequest<'_> {
             Some(session) if is_expected(session) => match self.denied_app(session) {
                 None => self.with_consent(session),
                 Some((app, reason)) => Outcome::Missing(
-                    self.on.state.newer_use(&session.user, &app.id),
+                    self.on.state.app_access_lookup(&session.user, &app.id),
                     self.deny_access(session, app, reason),
                 ),
             },
@@ -249,10 +252,10 @@ impl AuthorizationRequest<'_> {
     fn deny_access(&self, session: &Session, app: App, reason: DenialReason) -> Authorization {
         if self.params.prompt_none {
             let error = if reason == DenialReason::NoSecondFactor { "interaction_required" } else { "access_denied" };
-            return self.redirect.refuse(self.on, error, USER_NOT_ALLOWED);
+            return self.redirect.respond_with_error(self.on, error, USER_NOT_ALLOWED);
         }
         // The way back to an untrusted redirect URI needs proof that the user saw this page.
-        let shown = || Progress::new(self.on, self.query).shown_to(session).append_to(self.on, self.query);
+        let shown = || RequestProgress::new(self.on, self.query).shown_to(session).append_to(self.on, self.query);
         let shown = if self.redirect.returns_errors { None } else { shown() };
         Authorization::Barred(Box::new(AccessDenied {
             app,
@@ -282,7 +285,7 @@ impl AuthorizationRequest<'_> {
     fn sign_in(&self) -> Authorization {
         // Pushed and signed requests expire soon, and typing a password may take longer. The sealed progress lets them continue.
         let request = match self.raw.pushed.is_some() || self.raw.is_signed {
-            true => Progress::new(self.on, self.query).append_to(self.on, self.query),
+            true => RequestProgress::new(self.on, self.query).append_to(self.on, self.query),
             false => Some(self.query.to_owned()),
         };
         match request {
@@ -301,7 +304,7 @@ impl AuthorizationRequest<'_> {
         let Some(signer) = view.signer.as_ref().filter(|_| view.may(Activity::Issue(on.now))) else {
             return not_ready();
         };
-        let (grant, arbiter) = match on.known.arbitrated() {
+        let (grant, arbiter) = match on.known.arbiter_reply() {
             // Without PKCE, only single use protects a stolen code, so the code needs an arbiter that enforces it
             // across nodes.
             None if params.challenge.is_none() && issuer_may_arbitrate(view) => {
@@ -311,7 +314,7 @@ impl AuthorizationRequest<'_> {
             Some(ArbiterReply::Issuer(grant)) => (grant.0, Some(view.identity.node.0)),
             _ => (*on.crypto.bytes(), None),
         };
-        let code = Code {
+        let code = CodePayload {
             grant,
             client: redirect.id.to_owned(),
             redirect_uri: redirect.is_explicit.then(|| redirect.uri.to_owned()),
@@ -369,7 +372,7 @@ pub(super) fn hash(text: &str) -> [u8; 32] {
 }
 
 /// The `code_challenge` of a verifier (RFC 7636, section 4.2), for clients in tests and examples.
-pub fn challenge(verifier: &str) -> String {
+pub fn pkce_challenge(verifier: &str) -> String {
     URL_SAFE_NO_PAD.encode(hash(verifier))
 }
 

@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use super::pushed::{RawParams, UNSIGNED};
+use super::pushed::{RawParams, SIGNATURE_REQUIRED};
 use super::redirect::Redirect;
 use crate::oauth::claims::{OFFLINE_ACCESS, allows_standard_scope};
 use crate::oauth::grants::{RequestedClaims, find_target};
@@ -16,15 +16,15 @@ use crate::state::{Client, Scope};
 
 /// The maximum length of `state`. It is large because gateways store entire requests in it.
 const MAX_STATE_BYTES: usize = 4096;
-/// The most bytes of `nonce`, which travels within the authorization code.
+/// The maximum length in bytes of `nonce`, which is stored in the authorization code.
 const MAX_NONCE_BYTES: usize = 1024;
-/// The most bytes of all scopes in an authorization code.
+/// The maximum total length in bytes of the scopes in an authorization code.
 pub(in crate::oauth) const MAX_SCOPE_BYTES: usize = 1024;
-/// The most bytes of the dropped scopes that a grant records.
+/// The maximum total length in bytes of the dropped scopes that a grant records.
 const MAX_DROPPED_SCOPE_BYTES: usize = 256;
 /// The maximum number of claims in the `claims` parameter.
 const MAX_CLAIMS: usize = 64;
-/// The most bytes of the name of a claim.
+/// The maximum length in bytes of a claim name.
 const MAX_CLAIM_BYTES: usize = 128;
 /// The maximum number of `resource` parameters.
 const MAX_RESOURCES: usize = 16;
@@ -35,7 +35,7 @@ pub(in crate::oauth) const UNKNOWN_SCOPES: &str =
     "no requested scope is available to this client: separate scopes with spaces, as in 'openid email'";
 
 /// The validated parameters of an authorization request, for which a code can be issued.
-pub(super) struct Params<'a> {
+pub(super) struct AuthorizationParams<'a> {
     pub scope: String,
     pub dropped_scope: Option<String>,
     pub nonce: Option<&'a str>,
@@ -60,8 +60,12 @@ pub(super) struct Params<'a> {
     pub mcp: Option<McpRequest>,
 }
 
-impl<'a> Params<'a> {
-    pub fn read(on: &Context<'_>, raw: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, OAuthError> {
+impl<'a> AuthorizationParams<'a> {
+    pub fn read(
+        on: &Context<'_>,
+        raw: &'a RawParams,
+        redirect: &Redirect<'_>,
+    ) -> Result<AuthorizationParams<'a>, OAuthError> {
         let (form, client) = (&raw.form, &*redirect.client);
         check_kind(raw, client)?;
         let nonce = form.get("nonce");
@@ -92,20 +96,22 @@ impl<'a> Params<'a> {
         if form.get("dpop_jkt").is_some_and(|key| jwt::decode_exact::<32>(key).is_none()) {
             return invalid_request("dpop_jkt must be a base64url-encoded SHA-256 JWK thumbprint");
         }
-        Ok(Params {
+        Ok(AuthorizationParams {
             dropped_scope: dropped_scopes(form.get("scope"), &scope),
             scope,
             nonce,
-            challenge: challenge(form, client, mcp.is_some())?,
+            challenge: parse_code_challenge(form, client, mcp.is_some())?,
             prompt_none,
             prompt_login: prompts.iter().any(|prompt| ["login", "select_account"].contains(prompt)),
             prompt_consent: prompts.contains(&"consent"),
             max_age_s: max_age_s.or(client.default_max_age.map(u64::from)),
-            expected_sub: form.get("id_token_hint").map(jwt::subject).or(named.map(Some)),
+            expected_sub: form.get("id_token_hint").map(jwt::unverified_subject).or(named.map(Some)),
             login_hint: form.get("login_hint"),
             // An MCP client gets no claims.
             claims: if mcp.is_some() { RequestedClaims::default() } else { requested },
-            resources: mcp.as_ref().map_or_else(|| resources(form, client), |mcp| Ok(vec![mcp.resource.clone()]))?,
+            resources: mcp
+                .as_ref()
+                .map_or_else(|| parse_resources(form, client), |mcp| Ok(vec![mcp.resource.clone()]))?,
             details: authorization_details::read(client, form)
                 .map_err(|problem| OAuthError::with_code(authorization_details::ERROR_CODE, problem))?,
             dpop_jkt: form.get("dpop_jkt"),
@@ -114,7 +120,7 @@ impl<'a> Params<'a> {
     }
 }
 
-impl Params<'_> {
+impl AuthorizationParams<'_> {
     /// Whether the app may refresh its tokens after the session has ended (`offline_access`).
     pub fn has_offline_access(&self) -> bool {
         self.scope.split(' ').any(|name| name == OFFLINE_ACCESS)
@@ -167,7 +173,7 @@ fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
     }
     // For a pushed request the need for a signature was checked when the app pushed it.
     if client.require_signed_request_object == Some(true) && !raw.is_signed && raw.pushed.is_none() {
-        return invalid_request(UNSIGNED);
+        return invalid_request(SIGNATURE_REQUIRED);
     }
     match form.get("response_mode") {
         None | Some("query" | "form_post" | "jwt" | "query.jwt" | "form_post.jwt") => Ok(()),
@@ -176,7 +182,7 @@ fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
     }
 }
 
-fn challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Result<Option<[u8; 32]>, OAuthError> {
+fn parse_code_challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Result<Option<[u8; 32]>, OAuthError> {
     let is_optional = !client.needs_pkce() && !is_for_mcp;
     if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && is_optional {
         return Ok(None);
@@ -192,13 +198,13 @@ fn challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Result<Option<[u
     }
 }
 
-fn resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
+fn parse_resources(form: &Form, client: &Client) -> Result<Vec<String>, OAuthError> {
     let mut named: Vec<String> = Vec::new();
     for resource in form.all("resource") {
         let Some(resource) = find_target(&client.audience, resource) else {
             return Err(OAuthError::invalid_target(explained!(
                 "a requested resource is not in this client's audience",
-                NearMiss::among(&client.audience, resource)
+                NearMiss::find_closest(&client.audience, resource)
             )));
         };
         if named.len() == MAX_RESOURCES {

@@ -19,7 +19,7 @@ const ACCESS_DENIED: &str = "barred";
 
 /// The steps of an authorization request that are complete.
 #[derive(Clone, Debug, Encode, Decode)]
-pub(super) struct Progress {
+pub(super) struct RequestProgress {
     /// The hash of the query that this progress belongs to.
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
@@ -54,7 +54,7 @@ pub struct ConfirmSignIn {
 }
 
 /// Splits a query into the request and its trailing progress value, without verifying either.
-pub(super) fn split(query: &str) -> (&str, Option<&str>) {
+pub(super) fn split_progress(query: &str) -> (&str, Option<&str>) {
     query.rsplit_once(PROGRESS_PARAM).map_or((query, None), |(query, value)| (query, Some(value)))
 }
 
@@ -69,7 +69,7 @@ pub(super) fn denial_query(query: &str) -> String {
 }
 
 /// Returns the error description if the `progress` parameter states that the user refused, or may not use the app.
-pub(super) fn refusal(value: &str) -> Option<&'static str> {
+pub(super) fn denial_description(value: &str) -> Option<&'static str> {
     match value {
         USER_REFUSED => Some("the user denied the request"),
         ACCESS_DENIED => Some(USER_NOT_ALLOWED),
@@ -77,11 +77,11 @@ pub(super) fn refusal(value: &str) -> Option<&'static str> {
     }
 }
 
-impl Progress {
+impl RequestProgress {
     /// The progress of a request that has only begun.
-    pub fn new(on: &Context<'_>, query: &str) -> Progress {
+    pub fn new(on: &Context<'_>, query: &str) -> RequestProgress {
         let expires = Wall(on.now.wall.0.saturating_add(PROGRESS_TTL_MS));
-        Progress {
+        RequestProgress {
             query: hash(query),
             expires,
             sid: [0; 16],
@@ -93,8 +93,8 @@ impl Progress {
     }
 
     /// Decrypts a progress value. Returns `None` if it is not authentic, belongs to another query, or has expired.
-    pub fn open(on: &Context<'_>, query: &str, value: &str) -> Option<Progress> {
-        let progress: Progress = sealed::open(on, PayloadKind::Progress, value).ok()?;
+    pub fn open(on: &Context<'_>, query: &str, value: &str) -> Option<RequestProgress> {
+        let progress: RequestProgress = sealed::open(on, PayloadKind::Progress, value).ok()?;
         let is_valid = progress.query == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
         is_valid.then_some(progress)
     }
@@ -106,14 +106,14 @@ impl Progress {
     }
 
     /// Records that the consent page was shown in this session.
-    pub fn shown_to(self, session: &Session) -> Progress {
+    pub fn shown_to(self, session: &Session) -> RequestProgress {
         let signed_in = self.is_sign_in_of(session);
-        Progress { sid: session.sid, signed_in, consent_shown: true, consent_given: false, ..self }
+        RequestProgress { sid: session.sid, signed_in, consent_shown: true, consent_given: false, ..self }
     }
 
     /// Records that the user consented.
-    pub fn with_consent(self) -> Progress {
-        Progress { consent_given: true, ..self }
+    pub fn with_consent(self) -> RequestProgress {
+        RequestProgress { consent_given: true, ..self }
     }
 
     /// Whether this cookie of the session was issued for the request.
@@ -139,9 +139,9 @@ impl Question for ConfirmSignIn {
     const NAME: &'static str = "confirm_sign_in";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let query = split(&self.query).0;
+        let query = split_progress(&self.query).0;
         let (sid, authenticated) = (self.session.sid, Some(self.session.authenticated));
-        let progress = Progress { sid, signed_in: true, authenticated, ..Progress::new(on, query) };
+        let progress = RequestProgress { sid, signed_in: true, authenticated, ..RequestProgress::new(on, query) };
         Outcome::answer(progress.append_to(on, query))
     }
 }

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use minicbor::{Decode, Encode};
 use serde::Serialize;
 
-use super::params::Params;
+use super::params::AuthorizationParams;
 use super::redirect::Redirect;
 use super::{Authorization, error_page, request_object};
 use crate::oauth::client::authenticate;
@@ -82,7 +82,8 @@ const SINGLE_VALUED_PARAMS: [(&str, &str); 23] = twice![
     "registration",
 ];
 /// The error for an unsigned request of an app that has to sign its requests (RFC 9101, section 10.5).
-pub(super) const UNSIGNED: &str = "this client must send a signed request object (require_signed_request_object)";
+pub(super) const SIGNATURE_REQUIRED: &str =
+    "this client must send a signed request object (require_signed_request_object)";
 /// If one of these parameters is repeated, the redirect target is ambiguous, so the error is shown to the user
 /// instead.
 const REDIRECT_PARAMS: [&str; 2] = ["client_id", "redirect_uri"];
@@ -110,7 +111,7 @@ impl RawParams {
     ) -> Result<RawParams, EarlyExit<Box<Authorization>>> {
         let malformed = || error_page(None, "the authorization request URL is malformed", query);
         let form = Form::read(query.as_bytes()).map_err(|_| malformed())?;
-        let repeated: Vec<&str> = form.duplicates().collect();
+        let repeated: Vec<&str> = form.duplicate_names().collect();
         if let Some((name, problem)) = SINGLE_VALUED_PARAMS.into_iter().find(|(name, _)| repeated.contains(name)) {
             return match REDIRECT_PARAMS.contains(&name) {
                 true => Err(error_page(None, problem, query).into()),
@@ -129,7 +130,7 @@ impl RawParams {
             || error_page(None, "request_uri is invalid, expired or already used: sign in again from the app", "");
         let payload: PushedPayload = sealed::open(on, PayloadKind::Pushed, sealed).map_err(|error| match error {
             DecryptError::Invalid => invalid().into(),
-            DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer(key), invalid()),
+            DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), invalid()),
         })?;
         let is_expired = !in_progress && on.state.has_expired(payload.expires, on.now.wall);
         let is_used = on.state.entries.contains(&EntryId::pushed(payload.id));
@@ -222,7 +223,7 @@ impl Decision for PushRequest {
             return Err(error.into());
         }
         if caller.client.require_signed_request_object == Some(true) && !raw.is_signed {
-            return Err(OAuthError::invalid_request(UNSIGNED).into());
+            return Err(OAuthError::invalid_request(SIGNATURE_REQUIRED).into());
         }
         let (raw, query) = bind_dpop_key(raw, key.as_deref())?;
         if raw.form.get("redirect_uri").is_none() {
@@ -231,7 +232,7 @@ impl Decision for PushRequest {
         let id = *on.crypto.bytes::<16>();
         let raw = RawParams { pushed: Some(id), ..raw };
         let redirect = Redirect::read(on, &raw.form).map_err(|early| early.map(|answer| to_oauth_error(&answer)))?;
-        Params::read(on, &raw, &redirect)?;
+        AuthorizationParams::read(on, &raw, &redirect)?;
         let expires = Wall(on.now.wall.0.saturating_add(TTL_MS));
         let payload = PushedPayload { id, client: caller.id.into_owned(), query, expires };
         let signer = on.state.signer.as_ref().filter(|_| on.state.may(Activity::Issue(on.now)));

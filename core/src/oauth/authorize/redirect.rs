@@ -77,12 +77,12 @@ impl<'a> Redirect<'a> {
         }
         let Some(client) = on.state.get::<Client>(id) else {
             let answer = error_page(None, UNKNOWN_CLIENT, id);
-            return Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
+            return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer));
         };
         let app = Some(client.name.as_str());
         if client.protocol() != AppProtocol::OpenId {
             return Err(EarlyExit::Missing(
-                on.state.newer(DataKey::Client(id.to_owned())),
+                on.state.newer_lookup(DataKey::Client(id.to_owned())),
                 error_page(app, NOT_OAUTH, ""),
             ));
         }
@@ -99,7 +99,7 @@ impl<'a> Redirect<'a> {
                     near_miss(client, &client.redirect_uris, requested)
                 );
                 let answer = error_page(app, problem, requested);
-                return Err(EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
+                return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer));
             }
         };
         Ok(Redirect::new(form, id, Cow::Borrowed(client), address, is_explicit))
@@ -163,7 +163,8 @@ impl<'a> Redirect<'a> {
 
     /// The host that publishes the client's metadata document, if it has one.
     pub fn publisher(&self) -> Option<&'a str> {
-        let is_document = !self.is_stored() && McpClientKind::of(self.id) == Some(McpClientKind::Document);
+        let is_document =
+            !self.is_stored() && McpClientKind::from_client_id(self.id) == Some(McpClientKind::Document);
         is_document.then(|| uri::authority(self.id))
     }
 
@@ -189,7 +190,7 @@ impl<'a> Redirect<'a> {
         !self.client.has_private_credentials() && !is_web
     }
 
-    pub fn refuse(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
+    pub fn respond_with_error(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
         if !self.returns_errors {
             return *error_page(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"));
         }
@@ -229,7 +230,7 @@ impl Redirect<'_> {
             parameters.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect();
         claims.insert("aud".into(), self.id.into());
         claims.insert("exp".into(), (on.now.wall.seconds() + SIGNED_TTL_S).into());
-        Some(on.state.jws_signer(JwsAlgorithm::Es256)?.jwt("JWT", &claims).sign())
+        Some(on.state.jws_signer(JwsAlgorithm::Es256)?.build_jwt("JWT", &claims).sign())
     }
 }
 
@@ -245,7 +246,7 @@ pub(in crate::oauth) fn redirect_matches(client: &Client, known: &str, requested
 /// How a redirect URI differs from the most similar of the `known` ones, apart from the port of a loopback address.
 pub(in crate::oauth) fn near_miss(client: &Client, known: &[String], requested: &str) -> Option<NearMiss> {
     let compared = |uri: &str| without_port(client, uri).map_or(uri.to_owned(), |(host, rest)| [host, rest].concat());
-    NearMiss::among(known.iter().map(|known| compared(known)), &compared(requested))
+    NearMiss::find_closest(known.iter().map(|known| compared(known)), &compared(requested))
 }
 
 /// The text before and after the port of a loopback address on which this client may use any port.

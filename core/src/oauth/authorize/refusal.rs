@@ -17,7 +17,7 @@ const MAX_CLIENT_CHARS: usize = 80;
 impl Authorization {
     /// Describes what is wrong with the request and, if possible, which client field fixes it. `None` if the request
     /// was not refused as invalid.
-    pub fn refusal(&self) -> Option<String> {
+    pub fn describe_refusal(&self) -> Option<String> {
         match self {
             Authorization::Back(address) => response_error(&Form::read(uri::query(address)?.as_bytes()).ok()?),
             Authorization::Post { fields, .. } => {
@@ -48,7 +48,7 @@ impl Authorization {
 
 impl Authorize {
     /// The client that the request names, in readable form.
-    pub(super) fn client(&self) -> String {
+    pub(super) fn client_label(&self) -> String {
         let form = Form::read(self.query.as_bytes()).unwrap_or_default();
         mcp::audit_name(form.get("client_id").unwrap_or_default()).chars().take(MAX_CLIENT_CHARS).collect()
     }

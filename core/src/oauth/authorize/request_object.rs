@@ -34,18 +34,24 @@ pub(super) fn verify(
     let Some(jws) = Jws::read(text) else {
         return Ok(Some(Err("the request object must be a JWT signed with ES256, PS256, EdDSA or RS256")));
     };
-    if let Err(problem) = check(on, id, client, &jws, in_progress) {
+    if let Err(problem) = validate_request_object(on, id, client, &jws, in_progress) {
         return Ok(Some(Err(problem)));
     }
     match is_signed_by(on, client.into(), &jws) {
-        Ok(true) => Ok(Some(parameters(&jws, id))),
+        Ok(true) => Ok(Some(extract_parameters(&jws, id))),
         Err(EarlyExit::Work(work)) => Err(work),
         Ok(false) if is_unavailable(on, client.into()) => Ok(Some(Err(CLIENT_KEYS_UNAVAILABLE))),
         Ok(false) | Err(_) => Ok(Some(Err("the request object is not signed with one of the client's keys"))),
     }
 }
 
-fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, in_progress: bool) -> Result<(), &'static str> {
+fn validate_request_object(
+    on: &Context<'_>,
+    id: &str,
+    client: &Client,
+    jws: &Jws<'_>,
+    in_progress: bool,
+) -> Result<(), &'static str> {
     let is_strict = client.fapi2 == Some(true);
     let is_allowed_alg = client.request_object_signing_alg.as_ref().is_none_or(|only| only == jws.algorithm);
     if !is_allowed_alg || is_strict && !STRONG_ALGORITHMS.contains(&jws.algorithm) {
@@ -69,8 +75,8 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, in_progress
         ));
     }
     let now = on.now.wall.seconds();
-    let nbf = jws.date("nbf").map_or(Some(now), |nbf| nbf);
-    let exp = jws.date("exp").map_or(Some(u64::MAX), |exp| exp);
+    let nbf = jws.date_claim("nbf").map_or(Some(now), |nbf| nbf);
+    let exp = jws.date_claim("exp").map_or(Some(u64::MAX), |exp| exp);
     let is_bounded = |nbf: u64, exp: u64| nbf + MAX_AGE_S >= now && exp <= nbf + MAX_AGE_S;
     let has_both = jws.claims.contains_key("nbf") && jws.claims.contains_key("exp");
     match (nbf, exp) {
@@ -86,7 +92,7 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, in_progress
     }
 }
 
-fn parameters(jws: &Jws<'_>, client: &str) -> RequestObject {
+fn extract_parameters(jws: &Jws<'_>, client: &str) -> RequestObject {
     let own = jws.claims.iter().filter(|(name, _)| !JWT_CLAIMS.contains(&name.as_str()) && *name != "client_id");
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let pairs: Vec<(&str, String)> =

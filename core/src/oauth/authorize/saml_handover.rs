@@ -1,7 +1,7 @@
 //! Lets SAML apps use the sign-in pages. Those pages carry the query of an authorization request, and return to the
 //! authorization endpoint. For a SAML app, that endpoint issues nothing and redirects to the identity provider.
 
-use super::progress::{self, Progress};
+use super::progress::{self, RequestProgress};
 use super::{AccessDenied, App, Authorization, Authorize};
 use crate::login::Session;
 use crate::oauth::Form;
@@ -10,26 +10,26 @@ use crate::state::{AppProtocol, Client, DenialReason, View};
 use crate::uri;
 
 /// The query of a SAML sign-in, with the progress that the sign-in pages have added to it.
-pub(crate) struct Handover<'a> {
+pub(crate) struct SamlHandover<'a> {
     /// The query without its progress.
     pub query: &'a str,
     mark: Option<&'a str>,
 }
 
-impl<'a> Handover<'a> {
-    pub fn new(query: &'a str) -> Handover<'a> {
-        let (query, mark) = progress::split(query);
-        Handover { query, mark }
+impl<'a> SamlHandover<'a> {
+    pub fn new(query: &'a str) -> SamlHandover<'a> {
+        let (query, mark) = progress::split_progress(query);
+        SamlHandover { query, mark }
     }
 
     /// Whether the user chose to return to the app without signing in to it.
     pub fn is_cancelled(&self) -> bool {
-        self.mark.and_then(progress::refusal).is_some()
+        self.mark.and_then(progress::denial_description).is_some()
     }
 
     /// Whether the user opened this session for this very request.
     pub fn proves_sign_in(&self, on: &Context<'_>, session: &Session) -> bool {
-        let progress = self.mark.and_then(|mark| Progress::open(on, self.query, mark));
+        let progress = self.mark.and_then(|mark| RequestProgress::open(on, self.query, mark));
         progress.is_some_and(|progress| progress.is_sign_in_of(session))
     }
 
@@ -38,8 +38,8 @@ impl<'a> Handover<'a> {
         Authorization::SignIn { app: display_app(id, client), request: self.query.to_owned(), hint: None }
     }
 
-    /// The answer that shows the user why they cannot use the app.
-    pub fn denial(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
+    /// The response that shows the user why they cannot use the app.
+    pub fn denial_response(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
         Authorization::Barred(Box::new(AccessDenied {
             app: display_app(id, client),
             user: session.user.clone(),
@@ -59,7 +59,7 @@ impl<'a> Handover<'a> {
 }
 
 /// The SAML app that a query names.
-pub(super) fn app_of<'a>(view: &'a View, form: &'a Form) -> Option<(&'a str, &'a Client)> {
+pub(super) fn find_saml_app<'a>(view: &'a View, form: &'a Form) -> Option<(&'a str, &'a Client)> {
     let id = form.get("client_id")?;
     Some((id, view.app_using(AppProtocol::Saml, id)?))
 }
@@ -67,14 +67,14 @@ pub(super) fn app_of<'a>(view: &'a View, form: &'a Form) -> Option<(&'a str, &'a
 impl Authorize {
     /// The answer if the request names a SAML app.
     pub(super) fn hand_over_to_saml(&self, view: &View, form: &Form) -> Option<Authorization> {
-        let (id, client) = app_of(view, form)?;
-        let handover = Handover { query: &self.query, mark: self.progress.as_deref() };
+        let (id, client) = find_saml_app(view, form)?;
+        let handover = SamlHandover { query: &self.query, mark: self.progress.as_deref() };
         if self.cookie.is_none() && !handover.is_cancelled() {
             return Some(handover.sign_in(id, client));
         }
         let mark = handover.mark.map(|mark| format!("{}{mark}", progress::PROGRESS_PARAM)).unwrap_or_default();
         let path = format!("/saml/{}/continue?{}{mark}", uri::encode(id), self.query);
-        Some(Authorization::Back(Handover::local_address(view, &path)))
+        Some(Authorization::Back(SamlHandover::local_address(view, &path)))
     }
 }
 

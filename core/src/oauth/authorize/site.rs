@@ -18,7 +18,7 @@ const STATE_CHARS: usize = 43;
 const CALLBACK_PATH: &str = "/.symbolon/callback";
 
 /// Whether the query of an authorization request comes from a protected site.
-pub(super) fn is_request(query: &str) -> bool {
+pub(super) fn is_site_request(query: &str) -> bool {
     query.split('&').any(|pair| pair == RESPONSE_TYPE)
 }
 
@@ -40,7 +40,7 @@ struct SiteRequest<'a> {
     state: &'a str,
 }
 
-/// Answers a request for which [`is_request`] is true.
+/// Handles a request for which [`is_site_request`] is true.
 pub(super) fn authorize(
     on: &Context<'_>,
     query: &str,
@@ -50,7 +50,7 @@ pub(super) fn authorize(
     let form = Form::parse(query.as_bytes()).map_err(|_| malformed())?;
     let (id, site) = form.get("client_id").zip(form.get("site").and_then(SiteOrigin::parse)).ok_or_else(malformed)?;
     let state = form.get("state").filter(|state| state.len() == STATE_CHARS).ok_or_else(malformed)?;
-    let missing = |answer| EarlyExit::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer);
+    let missing = |answer| EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer);
     let client = on.state.app_using(AppProtocol::ForwardAuth, id);
     let client = client.ok_or_else(|| missing(error_page(None, UNKNOWN_CLIENT, id)))?;
     if on.state.app_at_site(&site) != Ok(id) {
@@ -61,10 +61,10 @@ pub(super) fn authorize(
         )));
     }
     let request = SiteRequest { query, id, client, site, state };
-    let sign_in = || Authorization::SignIn { app: request.app(), request: query.to_owned(), hint: None };
+    let sign_in = || Authorization::SignIn { app: request.app_info(), request: query.to_owned(), hint: None };
     let Some(cookie) = cookie else { return Ok(Outcome::answer(sign_in())) };
     Ok(match (OpenSession { cookie }).decide(on) {
-        Outcome::Done { answer: Ok(session), .. } => request.answer(on, session),
+        Outcome::Done { answer: Ok(session), .. } => request.authorize_session(on, session),
         Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
             Outcome::answer(Authorization::NotNow("this node is still starting"))
         }
@@ -73,20 +73,20 @@ pub(super) fn authorize(
 }
 
 impl SiteRequest<'_> {
-    fn app(&self) -> App {
+    fn app_info(&self) -> App {
         let Client { name, policy_uri, tos_uri, logo_uri, .. } = self.client.clone();
         App { id: self.id.to_owned(), name, policy_uri, tos_uri, logo_uri, is_protected: true, ..App::default() }
     }
 
-    fn answer(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {
+    fn authorize_session(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {
         let SiteRequest { query, id, ref site, state, .. } = *self;
         if let Err(why) = session.may_use(on.state, id) {
-            let wanted = on.state.newer_use(&session.user, id);
+            let wanted = on.state.app_access_lookup(&session.user, id);
             let (request, back) = (query.to_owned(), query.to_owned());
-            let denied = AccessDenied { app: self.app(), user: session.user, why, request, back };
+            let denied = AccessDenied { app: self.app_info(), user: session.user, why, request, back };
             return Outcome::Missing(wanted, Authorization::Barred(Box::new(denied)));
         }
-        let code = SiteSession::new(on, session, id).seal(on, SiteBinding { app: id, site, state: Some(state) });
+        let code = SiteSession::new(on, session, id).encrypt(on, SiteBinding { app: id, site, state: Some(state) });
         Outcome::answer(match code.filter(|_| on.state.may(Activity::Issue(on.now))) {
             Some(code) => {
                 let query = encode_query([("client_id", id), ("state", state), ("code", code.as_str())]);

@@ -1,7 +1,7 @@
 //! Authorization requests of MCP clients without a stored profile. Anyone can make up such a client, so its document is
 //! fetched only for a signed-in user, and the browser is sent to its redirect URI only by the user's choice.
 
-use super::progress::{self, Progress};
+use super::progress::{self, RequestProgress};
 use super::redirect::App;
 use super::{Authorization, Authorize};
 use crate::config::MAX_MCP_CLIENTS_PER_USER;
@@ -19,7 +19,7 @@ pub(super) fn document_url<'a>(on: &Context<'_>, form: &'a Form) -> Option<&'a s
 impl Authorize {
     /// The answer for a browser without a session, if the client has a metadata document. The sign-in page shows the
     /// document's host as the app's name.
-    pub(super) fn before_fetching(&self, on: &Context<'_>, form: &Form) -> Option<Outcome<Authorization>> {
+    pub(super) fn sign_in_before_fetch(&self, on: &Context<'_>, form: &Form) -> Option<Outcome<Authorization>> {
         let url = document_url(on, form)?;
         let name = uri::host(url).to_owned();
         let sign_in = Authorization::SignIn {
@@ -41,8 +41,9 @@ impl Authorize {
 
     /// Whether a refusal comes from a page that this browser's user saw. Its sealed progress precedes the refusal.
     pub(super) fn is_refused_by_user(&self, on: &Context<'_>) -> bool {
-        let (query, mark) = progress::split(&self.query);
-        let (Some(progress), Some(cookie)) = (mark.and_then(|mark| Progress::open(on, query, mark)), &self.cookie)
+        let (query, mark) = progress::split_progress(&self.query);
+        let (Some(progress), Some(cookie)) =
+            (mark.and_then(|mark| RequestProgress::open(on, query, mark)), &self.cookie)
         else {
             return false;
         };
@@ -53,7 +54,7 @@ impl Authorize {
 
 /// Makes room for a user's consent to the client with this key, by revoking the clients that the user signed in to
 /// least recently. Many clients register again on every start, which would add consents without limit.
-pub(super) fn evictions(on: &Context<'_>, session: &Session, key: &str) -> Vec<Change> {
+pub(super) fn evict_old_clients(on: &Context<'_>, session: &Session, key: &str) -> Vec<Change> {
     let (view, user) = (on.state, session.user.as_str());
     let others = view.consents(user).filter(|(other, consent)| *other != key && consent.client_name.is_some());
     let latest = |client| view.access_of(user, client, on.now.wall).map(|access| access.latest);

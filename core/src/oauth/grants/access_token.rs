@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::super::claims::{GROUPS, for_access_token};
 use super::super::keycloak::{roles, scopes, tokens};
-use super::super::mapping::{self, Account, Mapper};
+use super::super::mapping::{self, Account, ClaimMapper};
 use super::super::mcp::McpGrant;
 use super::super::mcp::audience::{ServerRecord, limit_scope};
 use super::super::near_miss::{NearMiss, explained};
@@ -28,9 +28,9 @@ use crate::request::EarlyExit;
 use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, View};
 use crate::uri;
 
-/// The most targets (`resource`, `audience`) in one request.
+/// The maximum number of targets (`resource`, `audience`) in one request.
 const MAX_TARGETS: usize = 16;
-/// The most bytes of the claims about the user in an access token.
+/// The maximum size of the user claims in an access token, in bytes.
 const MAX_USER_CLAIMS_BYTES: usize = 4096;
 /// Claims about the user are added only up to this payload size. With its encoding, header and signature, the token
 /// then stays below [`crate::oauth::MAX_TOKEN_BYTES`], and fits the 8 KiB that proxies allow for a header line.
@@ -105,13 +105,13 @@ impl TokenSubject<'_> {
         }
     }
 
-    fn mapper<'a>(&'a self, request: &'a GrantRequest<'_>, scope: &'a str) -> Option<Mapper<'a>> {
+    fn claim_mapper<'a>(&'a self, request: &'a GrantRequest<'_>, scope: &'a str) -> Option<ClaimMapper<'a>> {
         let account = match self {
             TokenSubject::User { user, .. } => Account::User(&user.name),
             TokenSubject::Client => Account::Service,
             TokenSubject::Service { .. } => Account::Other,
         };
-        Mapper::new(request.on.state, (&request.caller.id, request.caller.client), account, scope)
+        ClaimMapper::new(request.on.state, (&request.caller.id, request.caller.client), account, scope)
     }
 
     fn server_records(&self) -> &[ServerRecord] {
@@ -171,9 +171,11 @@ pub(super) fn issue(
         TokenSubject::User { user: person, .. } => without_denied_apps(on.state, person, &allowed),
         TokenSubject::Service { .. } | TokenSubject::Client => Cow::Borrowed(&*allowed),
     };
-    let (aud, expires_in) = (audience(&*allowed, form)?, ttl_s(on.state, caller.client));
+    let (aud, expires_in) = (resolve_audience(&*allowed, form)?, ttl_s(on.state, caller.client));
     let details = match owner {
-        TokenSubject::User { details: granted, .. } => authorization_details::narrow(caller.client, form, granted)?,
+        TokenSubject::User { details: granted, .. } => {
+            authorization_details::narrow_details(caller.client, form, granted)?
+        }
         TokenSubject::Client => {
             authorization_details::for_client(caller.client, form).map_err(authorization_details::invalid_details)?
         }
@@ -193,7 +195,7 @@ fn mapped_audience(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: 
         let user = person.map(|person| &*person.name);
         all = roles::extend_audience(view, (&request.caller.id, app), user, allowed_audiences(view, app));
     }
-    if let Some(mapper) = owner.mapper(request, scope) {
+    if let Some(mapper) = owner.claim_mapper(request, scope) {
         let is_allowed = |name: &str| person.is_none_or(|person| !is_denied(view, person, name));
         mapper.extend_audience(ClaimTarget::AccessToken, &mut all, is_allowed);
     }
@@ -214,7 +216,7 @@ fn permitted_scope(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: 
     if request.caller.client.keycloak_scope_roles.is_none() {
         return Some(scope);
     }
-    Some(owner.mapper(request, &scope)?.permitted_scope(&scope)).filter(|scope| !scope.is_empty())
+    Some(owner.claim_mapper(request, &scope)?.permitted_scope(&scope)).filter(|scope| !scope.is_empty())
 }
 
 /// An access token for the MCP server of a grant, with those of its scopes that the server still has.
@@ -285,7 +287,7 @@ pub(super) fn issue_within(
         nbf: None,
         jti: URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
         scope,
-        cut: cutoffs(&known),
+        cut: cutoffs_claim(&known),
         grant,
         person: None,
         act,
@@ -294,7 +296,7 @@ pub(super) fn issue_within(
         authorization_details: details,
     };
     let (user_claims, lacks_groups) = account_claims(request, owner, &claims);
-    claims.scope = claims.scope.take().and_then(|scope| scopes::listed(caller.client, scope));
+    claims.scope = claims.scope.take().and_then(|scope| scopes::listed_scopes(caller.client, scope));
     let keycloak_signer = keycloak_signer(view, caller.client)?;
     Ok(GrantedTokens {
         claims,
@@ -334,7 +336,7 @@ fn account_claims(
         payload_bytes.saturating_sub(json_bytes(token) + sealed + reserved)
     };
     let user = person.map(|person| &*person.name);
-    if let Some(mapper) = Mapper::of_token(view, caller.client, token, user) {
+    if let Some(mapper) = ClaimMapper::for_token(view, caller.client, token, user) {
         let claims = mapper.access_claims(ClaimTarget::AccessToken, token);
         return fit_claims(claims, budget(MAX_MAPPED_PAYLOAD_BYTES).min(mapping::MAX_CLAIMS_BYTES));
     }
@@ -371,7 +373,7 @@ fn json_bytes(value: &impl Serialize) -> usize {
 }
 
 /// The cutoffs that were known when the token was issued, as a claim; most tokens have none.
-fn cutoffs(known: &KnownCutoffs) -> Option<String> {
+fn cutoffs_claim(known: &KnownCutoffs) -> Option<String> {
     (!known.is_empty()).then(|| known.to_text())
 }
 
@@ -387,7 +389,7 @@ pub(in crate::oauth) fn allowed_audiences<'a>(view: &'a View, client: &'a Client
 }
 
 /// The targets that a request names (`resource` of RFC 8707, `audience` of RFC 8693). All of them have to be allowed.
-pub(in crate::oauth) fn targets<'a>(
+pub(in crate::oauth) fn requested_targets<'a>(
     allowed: impl IntoIterator<Item = &'a String> + Copy,
     form: &Form,
 ) -> Result<Vec<&'a str>, OAuthError> {
@@ -396,7 +398,7 @@ pub(in crate::oauth) fn targets<'a>(
         let target = find_target(allowed, target).ok_or_else(|| {
             OAuthError::invalid_target(explained!(
                 "a requested resource or audience is not allowed for this client",
-                NearMiss::among(allowed, target)
+                NearMiss::find_closest(allowed, target)
             ))
         })?;
         if named.len() == MAX_TARGETS {
@@ -416,18 +418,18 @@ pub(in crate::oauth) fn find_target<'a>(
     requested: &str,
 ) -> Option<&'a str> {
     let equivalent = || {
-        let requested = uri::normalized(requested)?;
-        allowed.into_iter().find(|allowed| uri::normalized(allowed).as_ref() == Some(&requested))
+        let requested = uri::normalize_url(requested)?;
+        allowed.into_iter().find(|allowed| uri::normalize_url(allowed).as_ref() == Some(&requested))
     };
     allowed.into_iter().find(|allowed| *allowed == requested).or_else(equivalent).map(String::as_str)
 }
 
 /// The audience of a token: the targets that the request names, or all that are allowed.
-pub(super) fn audience<'a>(
+pub(super) fn resolve_audience<'a>(
     allowed: impl IntoIterator<Item = &'a String> + Copy,
     form: &Form,
 ) -> Result<AudienceRef<'a>, OAuthError> {
-    let mut named = targets(allowed, form)?;
+    let mut named = requested_targets(allowed, form)?;
     if named.is_empty() {
         named.extend(allowed.into_iter().map(String::as_str));
     }

@@ -25,12 +25,12 @@ pub(super) const GRANT: Grant = Grant {
     for_public: true,
     for_people: true,
     by_default: true,
-    issue,
+    issue: redeem_code,
 };
 
 /// The encrypted content of an authorization code.
 #[derive(Clone, Debug, Encode, Decode)]
-pub(in crate::oauth) struct Code {
+pub(in crate::oauth) struct CodePayload {
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
     pub grant: [u8; 16],
@@ -58,7 +58,7 @@ pub(in crate::oauth) struct Code {
     pub arbiter: Option<[u8; 16]>,
 }
 
-impl Code {
+impl CodePayload {
     /// The kind under which this code is sealed.
     pub fn kind(&self) -> PayloadKind {
         match (&self.sign_in.mcp, self.arbiter) {
@@ -68,7 +68,7 @@ impl Code {
         }
     }
 
-    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<Code, DecryptError> {
+    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<CodePayload, DecryptError> {
         let GrantRequest { on, decrypted, .. } = request;
         let mut code = decrypted.open(on, PayloadKind::Code, presented);
         for (capability, kind) in
@@ -82,24 +82,24 @@ impl Code {
     }
 }
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
-    let code = Code::open(request, presented).map_err(|fault| match fault {
-        DecryptError::Invalid => reject("the authorization code is invalid or has expired"),
+    let code = CodePayload::open(request, presented).map_err(|fault| match fault {
+        DecryptError::Invalid => reject_grant("the authorization code is invalid or has expired"),
         DecryptError::Missing(key) => EarlyExit::Missing(
-            on.state.newer(key),
-            invalid("no reachable node has the key to verify the authorization code"),
+            on.state.newer_lookup(key),
+            invalid_grant("no reachable node has the key to verify the authorization code"),
         ),
     })?;
     // These checks precede reuse detection, so that a client that cannot prove ownership neither consumes the code
     // nor revokes its grant.
     if code.client != caller.id {
-        return Err(reject("the authorization code was issued to another client"));
+        return Err(reject_grant("the authorization code was issued to another client"));
     }
     if code.redirect_uri.as_deref() != form.get("redirect_uri") {
-        let near_miss = form.get("redirect_uri").and_then(|named| NearMiss::among(&code.redirect_uri, named));
-        return Err(reject(explained!("redirect_uri does not match the authorization request", near_miss)));
+        let near_miss = form.get("redirect_uri").and_then(|named| NearMiss::find_closest(&code.redirect_uri, named));
+        return Err(reject_grant(explained!("redirect_uri does not match the authorization request", near_miss)));
     }
     if !verify_pkce(form.get("code_verifier"), code.challenge.as_ref()) {
         let message = Message::new(
@@ -110,22 +110,22 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         return Err(OAuthError::with_message(OAuthError::invalid_grant, message).into());
     }
     if code.dpop_jkt.is_some() && code.dpop_jkt.as_deref() != request.dpop_jkt() {
-        return Err(reject("the DPoP proof must use the same key as the authorization request"));
+        return Err(reject_grant("the DPoP proof must use the same key as the authorization request"));
     }
     let grant = GrantId(code.grant);
-    let (tag, settled) = (request.tag, on.known.settled());
+    let (tag, settled) = (request.tag, on.known.reached_quorum());
     // After waiting for a quorum, this request is decided again and finds its own redemption, which is not a reuse.
     let is_own = |value: &EntryValue| settled.is_some() && value.bytes() == tag;
     if on.state.entries.get(&grant.entry()).is_some_and(|value| !is_own(value)) {
         return Err(revoke_reused(request, &code));
     }
     if on.state.has_expired(code.expires, on.now.wall) {
-        return Err(reject("the authorization code has expired"));
+        return Err(reject_grant("the authorization code has expired"));
     }
     perform!(CodeUnjudged, {
         code.sign_in.authorize(request)?;
     });
-    let mut changes = vec![redemption(request, &code, EntryValue::new(&tag))];
+    let mut changes = vec![record_redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
         changes.push(list_app(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
     }
@@ -143,14 +143,18 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         },
         None => {}
     }
-    let mut issued = code.sign_in.tokens(request, grant, &code.sign_in.scope, code.nonce.as_deref())?;
-    issued.refresh_token = refresh_token::initial(request, grant, &code.sign_in, tag);
+    let mut issued = code.sign_in.issue_tokens(request, grant, &code.sign_in.scope, code.nonce.as_deref())?;
+    issued.refresh_token = refresh_token::initial_token(request, grant, &code.sign_in, tag);
     Ok((issued, if settled.is_some() { Vec::new() } else { changes }))
 }
 
 /// Succeeds once the issuing node has granted the code to this request.
-fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -> Result<(), EarlyExit<OAuthError>> {
-    let Some(reply) = request.on.known.arbitrated() else {
+fn claim_at_issuer(
+    request: &GrantRequest<'_>,
+    code: &CodePayload,
+    arbiter: [u8; 16],
+) -> Result<(), EarlyExit<OAuthError>> {
+    let Some(reply) = request.on.known.arbiter_reply() else {
         let claim = CodeClaim { grant: GrantId(code.grant), redemption: request.tag };
         return Err(EarlyExit::Work(Work::Arbitrate(ArbiterRequest::Claim { arbiter, claim })));
     };
@@ -158,12 +162,13 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
         ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
         ArbiterReply::Claimed(ClaimStatus::Spent) => {
             mutate!(SpentCodeNotRevoked, Err(revoke_reused(request, code)), {
-                Err(invalid("the authorization code has already been used; its tokens have been revoked").into())
+                Err(invalid_grant("the authorization code has already been used; its tokens have been revoked")
+                    .into())
             })
         }
         // Nothing shows that the code was used before, so its grant is not revoked.
         ArbiterReply::Claimed(ClaimStatus::Unknown) => {
-            Err(reject("the node that issued the code has restarted or discarded it: sign in again"))
+            Err(reject_grant("the node that issued the code has restarted or discarded it: sign in again"))
         }
         ArbiterReply::Unreachable | ArbiterReply::Majority | ArbiterReply::Issuer(_) => {
             mutate!(UnreachableIssuerGrants, {
@@ -178,10 +183,10 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
 }
 
 /// Rejects a code that was redeemed before, and revokes its grant.
-fn revoke_reused(request: &GrantRequest<'_>, code: &Code) -> EarlyExit<OAuthError> {
-    let revocation = redemption(request, code, GrantId::revoked_value());
+fn revoke_reused(request: &GrantRequest<'_>, code: &CodePayload) -> EarlyExit<OAuthError> {
+    let revocation = record_redemption(request, code, GrantId::revoked_value());
     EarlyExit::Punished(
-        invalid("the authorization code has already been used; its tokens have been revoked"),
+        invalid_grant("the authorization code has already been used; its tokens have been revoked"),
         vec![revocation],
     )
 }
@@ -201,7 +206,7 @@ fn verify_pkce(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
 
 /// Records a code's redemption for the lifetime of the code and its tokens. `value` is the redemption's random ID, or
 /// the marker of a revoked grant.
-fn redemption(request: &GrantRequest<'_>, code: &Code, value: EntryValue) -> Change {
+fn record_redemption(request: &GrantRequest<'_>, code: &CodePayload, value: EntryValue) -> Change {
     let on = request.on;
     let client = request.caller.client;
     let expiry = match client.grants.contains("refresh_token") {
@@ -216,10 +221,10 @@ fn redemption(request: &GrantRequest<'_>, code: &Code, value: EntryValue) -> Cha
     }
 }
 
-fn invalid(reason: &str) -> OAuthError {
+fn invalid_grant(reason: &str) -> OAuthError {
     OAuthError::invalid_grant(reason)
 }
 
-fn reject(reason: &str) -> EarlyExit<OAuthError> {
-    invalid(reason).into()
+fn reject_grant(reason: &str) -> EarlyExit<OAuthError> {
+    invalid_grant(reason).into()
 }

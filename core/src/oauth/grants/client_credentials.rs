@@ -17,13 +17,13 @@ pub(super) const GRANT: Grant = Grant {
     for_public: false,
     for_people: false,
     by_default: true,
-    issue,
+    issue: issue_tokens,
 };
 
 /// The maximum number of scopes in one request.
 const MAX_REQUESTED_SCOPES: usize = 64;
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let scope = granted_scopes(request.on.state, request.caller.client, request.form.get("scope"))?;
     Ok((access_token::issue(request, &TokenSubject::Client, scope)?, Vec::new()))
 }

@@ -22,7 +22,7 @@ pub(in crate::oauth) const GRANT: Grant = Grant {
     for_public: true,
     for_people: true,
     by_default: false,
-    issue,
+    issue: issue_tokens,
 };
 
 /// The encrypted content of a device code.
@@ -81,19 +81,19 @@ pub(in crate::oauth) struct DeviceApproval {
     pub redemption: [u8; REDEMPTION_BYTES],
 }
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("device_code").ok_or_else(|| OAuthError::invalid_request("device_code is missing"))?;
     let code: DeviceCode =
         request.decrypted.open(on, PayloadKind::Device, presented).map_err(|fault| match fault {
-            DecryptError::Invalid => invalid("the device code is invalid or has expired").into(),
+            DecryptError::Invalid => invalid_grant("the device code is invalid or has expired").into(),
             DecryptError::Missing(key) => EarlyExit::Missing(
-                on.state.newer(key),
-                invalid("no reachable node has the key to verify the device code"),
+                on.state.newer_lookup(key),
+                invalid_grant("no reachable node has the key to verify the device code"),
             ),
         })?;
     if code.client != caller.id {
-        return Err(invalid("the device code was issued to another client").into());
+        return Err(invalid_grant("the device code was issued to another client").into());
     }
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(OAuthError::expired_token("the device code has expired: request a new one").into());
@@ -101,13 +101,13 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     let (params, DeviceApproval { grant, sign_in, redemption }) = find_approval(request, &code)?;
     let grant = GrantId(grant);
     if let Err(rejection) = on.state.check(&grant, on.now.wall) {
-        return Err(invalid("this device's tokens have been revoked").unless_unavailable(rejection).into());
+        return Err(invalid_grant("this device's tokens have been revoked").unless_unavailable(rejection).into());
     }
     let sign_in =
         SignIn { scope: params.scope, resources: params.resources, dropped_scope: code.dropped_scope, ..sign_in };
     sign_in.authorize(request)?;
-    let mut issued = sign_in.tokens(request, grant, &sign_in.scope, None)?;
-    issued.refresh_token = refresh_token::initial(request, grant, &sign_in, redemption);
+    let mut issued = sign_in.issue_tokens(request, grant, &sign_in.scope, None)?;
+    issued.refresh_token = refresh_token::initial_token(request, grant, &sign_in, redemption);
     // Each poll after the approval writes the same value, so none looks like a second redemption.
     let record = || Change::Enter {
         entry: grant.entry(),
@@ -141,6 +141,6 @@ fn find_approval(
     if params.device == code.device && params.client == code.client { Ok((params, approval)) } else { Err(denied()) }
 }
 
-fn invalid(reason: &str) -> OAuthError {
+fn invalid_grant(reason: &str) -> OAuthError {
     OAuthError::invalid_grant(reason)
 }

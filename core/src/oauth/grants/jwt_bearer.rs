@@ -19,15 +19,16 @@ pub(super) const GRANT: Grant = Grant {
     for_public: true,
     for_people: false,
     by_default: false,
-    issue,
+    issue: issue_tokens,
 };
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let assertion = form.get("assertion").ok_or_else(|| OAuthError::invalid_request("assertion is missing"))?;
     // The trusted issuer may have been added or changed on another node a moment ago.
-    let refused =
-        |reason| EarlyExit::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), invalid(reason));
+    let refused = |reason| {
+        EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(caller.id.to_string())), invalid_grant(reason))
+    };
     let Some(external) = external_token::verify(on, assertion)? else {
         if on.state.all::<TrustedIssuer>("").any(|(_, issuer)| is_unavailable(on, issuer.into())) {
             return Err(refused(
@@ -37,7 +38,7 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         }
         return Err(refused(
             Jws::read(assertion)
-                .and_then(|jws| mismatch(on.state, &jws))
+                .and_then(|jws| describe_near_miss(on.state, &jws))
                 .unwrap_or("the assertion is not signed by a trusted issuer, has the wrong audience, or has expired"),
         ));
     };
@@ -50,11 +51,11 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
 }
 
 /// Describes an `iss` or `aud` claim that almost has the value that a trusted issuer requires.
-fn mismatch(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
-    let iss = jws.text("iss")?;
+fn describe_near_miss(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
+    let iss = jws.string_claim("iss")?;
     let issuers = || view.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
     let Some(issuer) = issuers().find(|issuer| issuer.issuer == iss) else {
-        let near_miss = NearMiss::among(issuers().map(|issuer| &issuer.issuer), iss)?;
+        let near_miss = NearMiss::find_closest(issuers().map(|issuer| &issuer.issuer), iss)?;
         return Some(explained!("the assertion's iss claim does not match a trusted issuer", Some(near_miss)));
     };
     let audience = issuer.audience.as_ref().unwrap_or(&view.config.issuer);
@@ -62,6 +63,6 @@ fn mismatch(view: &View, jws: &Jws<'_>) -> Option<&'static str> {
     Some(explained!("the assertion's aud claim does not match the trusted issuer's audience", Some(near_miss)))
 }
 
-fn invalid(reason: &str) -> OAuthError {
+fn invalid_grant(reason: &str) -> OAuthError {
     OAuthError::invalid_grant(reason)
 }

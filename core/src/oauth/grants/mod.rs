@@ -10,13 +10,13 @@ pub(super) mod refresh_token;
 mod sign_in;
 mod token_exchange;
 
-pub(super) use access_token::{allowed_audiences, find_target, targets};
-pub(super) use authorization_code::Code;
+pub(super) use access_token::{allowed_audiences, find_target, requested_targets};
+pub(super) use authorization_code::CodePayload;
 pub(super) use sign_in::{ACR_VALUES, RequestedClaims, SignIn};
 
 use std::sync::OnceLock;
 
-use super::client::Caller;
+use super::client::CallingClient;
 use super::sealed::DecryptCache;
 use super::token::GrantedTokens;
 use super::{ClientRequest, Confirmation, Form, OAuthError};
@@ -53,7 +53,7 @@ pub struct Grant {
 /// A request at the token endpoint.
 pub(super) struct GrantRequest<'a> {
     pub on: &'a Context<'a>,
-    pub caller: &'a Caller<'a>,
+    pub caller: &'a CallingClient<'a>,
     pub form: &'a Form,
     /// Caches the decrypted code or token from the request's form.
     pub decrypted: &'a DecryptCache,

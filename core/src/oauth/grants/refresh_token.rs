@@ -10,7 +10,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::super::authorize::granted_scopes;
-use super::super::client::Caller;
+use super::super::client::CallingClient;
 use super::super::keycloak::scopes;
 use super::super::keycloak::tokens::without_envelope;
 use super::super::mcp::McpGrant;
@@ -23,8 +23,8 @@ use crate::login::sign_out::sign_out;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
-    Capability, CredentialKind, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection,
-    Requirements, Revocable, Rotation, TAG_BYTES, Validity,
+    Capability, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S,
+    REDEMPTION_BYTES, RefreshRotation, Requirements, Revocable, TAG_BYTES, Validity,
 };
 use crate::time::Wall;
 
@@ -35,7 +35,7 @@ pub(super) const GRANT: Grant = Grant {
     for_public: true,
     for_people: true,
     by_default: true,
-    issue,
+    issue: issue_tokens,
 };
 
 /// A refresh token expires if it is not used for this long.
@@ -77,7 +77,7 @@ impl Revocable for RefreshPayload {
     const KIND: CredentialKind = CredentialKind::Grant;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        require.grant(GrantId(self.grant))?;
+        require.unrevoked_grant(GrantId(self.grant))?;
         require.unexpired(self.issued.after(IDLE_TTL))
     }
 }
@@ -86,8 +86,10 @@ impl RefreshPayload {
     /// Checks the dependencies that the token has in addition to those of its sign-in.
     fn validate(&self, on: &Context<'_>) -> Result<(), OAuthError> {
         on.state.check(self, on.now.wall).map_err(|rejection| match rejection {
-            Rejection::Unavailable => OAuthError::not_ready(),
-            Rejection::Expired => OAuthError::invalid_grant("the refresh token has expired due to inactivity"),
+            CredentialRejection::Unavailable => OAuthError::not_ready(),
+            CredentialRejection::Expired => {
+                OAuthError::invalid_grant("the refresh token has expired due to inactivity")
+            }
             _ => OAuthError::invalid_grant("the refresh token was revoked"),
         })
     }
@@ -98,7 +100,7 @@ impl RefreshPayload {
 }
 
 /// The refresh token that comes with the first tokens of a grant, if the client may have one.
-pub(super) fn initial(
+pub(super) fn initial_token(
     request: &GrantRequest<'_>,
     grant: GrantId,
     sign_in: &SignIn,
@@ -131,17 +133,17 @@ pub(in crate::oauth) fn last_token_expiry(sign_in: &SignIn) -> Wall {
 }
 
 /// When a refresh token that was issued at this time expires, unless it is used.
-pub(super) fn expiry(sign_in: &SignIn, issued: Wall) -> Wall {
+pub(super) fn idle_expiry(sign_in: &SignIn, issued: Wall) -> Wall {
     sign_in.expires.min(issued.after(IDLE_TTL))
 }
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let invalid = OAuthError::invalid_grant;
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
     let presented = without_envelope(presented);
-    let refresh = open_own(on, caller, presented, request.decrypted)?;
+    let refresh = open_callers_token(on, caller, presented, request.decrypted)?;
     let binding = Confirmation { jkt: refresh.dpop_jkt.clone(), certificate: refresh.certificate.clone() };
     if binding != Confirmation::default() && request.binding != Some(&binding) {
         return Err(invalid("the refresh token is bound to a different key or certificate").into());
@@ -159,11 +161,11 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     // A token that was spent before reuse was allowed stays spent.
     let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.index);
     let rotates = refresh.index != 0 && !is_reusable;
-    let changes = if rotates { spend(on, &refresh)? } else { Vec::new() };
-    let mut issued = refresh.sign_in.tokens(request, grant, &scope, None)?;
-    issued.refresh_token = successor(request, &refresh, rotates);
+    let changes = if rotates { mark_used(on, &refresh)? } else { Vec::new() };
+    let mut issued = refresh.sign_in.issue_tokens(request, grant, &scope, None)?;
+    issued.refresh_token = next_refresh_token(request, &refresh, rotates);
     if let Some(envelope) = issued.refresh_envelope.as_mut().filter(|_| issued.refresh_token.is_none()) {
-        envelope.expires_s = expiry(&refresh.sign_in, refresh.issued).seconds();
+        envelope.expires_s = idle_expiry(&refresh.sign_in, refresh.issued).seconds();
     }
     // Some clients discard their refresh token if the response has none.
     issued.kept_refresh_token = (!rotates).then(|| presented.to_owned().into());
@@ -196,9 +198,9 @@ fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, 
 }
 
 /// Opens a refresh token that was issued to the caller.
-fn open_own(
+fn open_callers_token(
     on: &Context<'_>,
-    caller: &Caller<'_>,
+    caller: &CallingClient<'_>,
     presented: &str,
     decrypted: &DecryptCache,
 ) -> Result<RefreshPayload, EarlyExit<OAuthError>> {
@@ -206,7 +208,7 @@ fn open_own(
     let refresh = open(on, presented, decrypted).map_err(|fault| match fault {
         DecryptError::Invalid => invalid("the refresh token is invalid or has expired").into(),
         DecryptError::Missing(key) => EarlyExit::Missing(
-            on.state.newer(key),
+            on.state.newer_lookup(key),
             invalid("no reachable node has the key to verify the refresh token"),
         ),
     })?;
@@ -233,7 +235,7 @@ fn open(on: &Context<'_>, presented: &str, decrypted: &DecryptCache) -> Result<R
 
 /// Marks a single-use refresh token as used. The client may present it again a little later, since the response may
 /// have been lost.
-fn spend(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
+fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
     let RefreshPayload { index, tag, sign_in, .. } = refresh;
     mutate!(RefreshNeverSpent, { return Ok(Vec::new()) });
@@ -254,8 +256,8 @@ fn spend(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, Earl
             Err(EarlyExit::Punished(error, vec![revoke]))
         }
         Some(_) | None => {
-            let value = Rotation { index: *index, tag: *tag, when: now }.write();
-            Ok(vec![Change::Enter { entry: Rotation::entry(grant), value, expiry, owner }])
+            let value = RefreshRotation { index: *index, tag: *tag, when: now }.write();
+            Ok(vec![Change::Enter { entry: RefreshRotation::entry_id(grant), value, expiry, owner }])
         }
     }
 }
@@ -268,7 +270,7 @@ fn was_overtaken(on: &Context<'_>, last: Wall) -> bool {
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
-fn successor(request: &GrantRequest<'_>, refresh: &RefreshPayload, rotates: bool) -> Option<PendingPayload> {
+fn next_refresh_token(request: &GrantRequest<'_>, refresh: &RefreshPayload, rotates: bool) -> Option<PendingPayload> {
     let GrantRequest { on, signer, .. } = request;
     let is_recent = on.now.wall < refresh.issued.after(IDLE_TTL / 2);
     if !rotates && is_recent {
@@ -285,7 +287,7 @@ fn successor(request: &GrantRequest<'_>, refresh: &RefreshPayload, rotates: bool
 /// token. The inner error names a key that this node lacks and that may open the token.
 pub(in crate::oauth) fn revoke(
     on: &Context<'_>,
-    caller: &Caller<'_>,
+    caller: &CallingClient<'_>,
     token: &str,
 ) -> Result<Result<Vec<Change>, DataKey>, OAuthError> {
     let RefreshPayload { grant, client, sign_in, .. } = match open(on, token, &DecryptCache::default()) {
@@ -296,26 +298,26 @@ pub(in crate::oauth) fn revoke(
     if client != caller.id {
         return Err(OAuthError::invalid_grant("the token was issued to another client"));
     }
-    Ok(Ok(vec![revocation(GrantId(grant), &sign_in)]))
+    Ok(Ok(vec![grant_revocation(GrantId(grant), &sign_in)]))
 }
 
 /// The session of a refresh token that was not revoked and has not expired, and the change that ends its grant.
-pub(in crate::oauth) fn end(
+pub(in crate::oauth) fn end_grant(
     on: &Context<'_>,
-    caller: &Caller<'_>,
+    caller: &CallingClient<'_>,
     token: &str,
     decrypted: &DecryptCache,
 ) -> Result<([u8; 16], Change), EarlyExit<OAuthError>> {
-    let refresh = open_own(on, caller, without_envelope(token), decrypted)?;
+    let refresh = open_callers_token(on, caller, without_envelope(token), decrypted)?;
     refresh.validate(on)?;
     // Each app of a session may send this request. The later ones end only their own grants.
     if trigger(Mutant::RevokedRefreshTokenSignsOut, sign_out(on, refresh.sign_in.sid, None).is_some()) {
         refresh.sign_in.validate(on, &caller.id)?;
     }
-    Ok((refresh.sign_in.sid, revocation(GrantId(refresh.grant), &refresh.sign_in)))
+    Ok((refresh.sign_in.sid, grant_revocation(GrantId(refresh.grant), &refresh.sign_in)))
 }
 
-fn revocation(grant: GrantId, sign_in: &SignIn) -> Change {
+fn grant_revocation(grant: GrantId, sign_in: &SignIn) -> Change {
     let owner = Some(CutoffSubject::User(&sign_in.user).entry());
     Change::Enter { entry: grant.entry(), value: GrantId::revoked_value(), expiry: last_token_expiry(sign_in), owner }
 }

@@ -8,9 +8,9 @@ use serde_json::{Map, Value};
 use super::super::claims::{ClaimSelector, GROUPS, OFFLINE_ACCESS, has_id_token_claims};
 use super::super::keycloak::roles;
 use super::super::keycloak::tokens::{self, RefreshEnvelope};
-use super::super::mapping::{self, Account, Mapper};
+use super::super::mapping::{self, Account, ClaimMapper};
 use super::super::mcp::McpGrant;
-use super::super::mcp::audience::{ServerAccess, ServerRecord, record};
+use super::super::mcp::audience::{ServerAccess, ServerRecord, build_records};
 use super::super::rp_logout::app_sid;
 use super::super::token::GrantedTokens;
 use super::super::token_user::TokenUser;
@@ -23,7 +23,7 @@ use crate::login::session::amr;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    ClaimTarget, Client, CredentialKind, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs, Rejection,
+    ClaimTarget, Client, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs,
     Requirements, Revocable, Sub, Validity, View,
 };
 use crate::time::Wall;
@@ -128,18 +128,21 @@ impl Revocable for (&str, &SignIn) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (client, sign_in) = *self;
         let (user, known) = (&sign_in.user, sign_in.known_cutoffs());
-        require.user(user, sign_in.sub)?;
+        require.enabled_user(user, sign_in.sub)?;
         require.unexpired(sign_in.expires)?;
         if let Some(mcp) = &sign_in.mcp {
-            enforce(Mutant::McpCutoffUnread, require.cutoffs(&mcp.subjects(user), &known.of_origin()))?;
+            enforce(
+                Mutant::McpCutoffUnread,
+                require.no_new_cutoffs(&mcp.cutoff_subjects(user), &known.for_original_client()),
+            )?;
         }
         let subjects = CutoffSubject::of_access(user, client);
         let subjects = mutate!(TakenBackServed, &subjects[..], { &subjects[..subjects.len() - 1] });
         // An app with the scope `offline_access` outlives the session.
         if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
-            return enforce(Mutant::OfflineOutlivesCutoff, require.cutoffs(subjects, &known));
+            return enforce(Mutant::OfflineOutlivesCutoff, require.no_new_cutoffs(subjects, &known));
         }
-        require.cutoffs(subjects, &known)?;
+        require.no_new_cutoffs(subjects, &known)?;
         enforce(Mutant::RefreshedAfterLogout, require.not_revoked(EntryId::session(sign_in.sid)))
     }
 }
@@ -148,7 +151,7 @@ impl SignIn {
     /// The sign-in of a session at this client: without claims by name, and for all resources of the client.
     pub fn new(on: &Context<'_>, session: &Session, client: &str, scope: String) -> SignIn {
         let servers =
-            on.state.get::<Client>(client).and_then(|app| record(on.state, &session.user, &app.audience, &[]));
+            on.state.get::<Client>(client).and_then(|app| build_records(on.state, &session.user, &app.audience, &[]));
         // The session may list a cutoff that this node has not received yet.
         let [cluster, user] = [0, 1].map(|index| session.known.0.get(index).cloned().unwrap_or_default());
         let [client, access] = [CutoffSubject::Client(client), CutoffSubject::Access { user: &session.user, client }]
@@ -174,7 +177,7 @@ impl SignIn {
     /// This sign-in, for an MCP server if there is one.
     pub fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
         let Some(mcp) = mcp else { return self };
-        let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.subjects(&self.user)).0].concat());
+        let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.cutoff_subjects(&self.user)).0].concat());
         SignIn { known: known.to_text(), mcp: Some(mcp.clone()), ..self }
     }
 
@@ -185,7 +188,7 @@ impl SignIn {
 
     /// The MCP server that the tokens are for, with its ID.
     pub fn mcp_server<'a>(&'a self, view: &'a View) -> Result<Option<(&'a str, &'a Client)>, OAuthError> {
-        let server = |mcp: &'a McpGrant| Some((mcp.server.as_str(), mcp.server(view)?));
+        let server = |mcp: &'a McpGrant| Some((mcp.server.as_str(), mcp.current_server(view)?));
         self.mcp.as_ref().map(|mcp| server(mcp).ok_or_else(mcp_refusal)).transpose()
     }
 
@@ -200,7 +203,7 @@ impl SignIn {
         } else if view.unstored_client(&request.caller.id).is_some() {
             // An administrator chose an ID of this form, and the app has not reached this node. Its secret was not checked.
             return Err(EarlyExit::Missing(
-                view.referenced(DataKey::Client(request.caller.id.to_string())),
+                view.reference_lookup(DataKey::Client(request.caller.id.to_string())),
                 ended_error(),
             ));
         }
@@ -214,15 +217,15 @@ impl SignIn {
         }
         let denied = || OAuthError::invalid_grant("the user is not allowed to use this client");
         let verdict = view.may_use_after(&self.user, client, self.is_mfa());
-        verdict.map_err(|_| EarlyExit::Missing(view.newer_use(&self.user, client), denied()))
+        verdict.map_err(|_| EarlyExit::Missing(view.app_access_lookup(&self.user, client), denied()))
     }
 
     /// Checks that this sign-in to a client has neither expired nor been revoked.
     pub fn validate(&self, on: &Context<'_>, client_id: &str) -> Result<(), EarlyExit<OAuthError>> {
         on.state.check(&(self.client_key(client_id), self), on.now.wall).map_err(|rejection| match rejection {
-            Rejection::Unavailable => OAuthError::not_ready().into(),
-            Rejection::UnknownUser => {
-                EarlyExit::Missing(on.state.referenced(DataKey::User(self.user.clone())), ended_error())
+            CredentialRejection::Unavailable => OAuthError::not_ready().into(),
+            CredentialRejection::UnknownUser => {
+                EarlyExit::Missing(on.state.reference_lookup(DataKey::User(self.user.clone())), ended_error())
             }
             _ => ended_error().into(),
         })
@@ -246,7 +249,7 @@ impl SignIn {
     }
 
     /// An access token with these scopes, and an ID token if `openid` is among them.
-    pub fn tokens(
+    pub fn issue_tokens(
         &self,
         request: &GrantRequest<'_>,
         grant: GrantId,
@@ -276,18 +279,19 @@ impl SignIn {
         let mut issued = access_token::issue(request, &owner, (!scope.is_empty()).then(|| scope.to_owned()))?;
         if scope.split(' ').any(|name| name == "openid") {
             let mut audience = Vec::new();
-            let (user_claims, is_complete) = match Mapper::new(view, (id, client), Account::User(&self.user), scope) {
-                Some(mapper) => {
-                    let is_allowed = |name: &str| name != id && !access_token::is_denied(view, &user, name);
-                    mapper.extend_audience(ClaimTarget::IdToken, &mut audience, is_allowed);
-                    let defaults = || self.default_id_claims(request, &mapper.permitted_scope(scope));
-                    let claims = mapper.claims(ClaimTarget::IdToken, &sub, defaults);
-                    let budget = mapping::MAX_CLAIMS_BYTES.saturating_sub(audience.iter().map(String::len).sum());
-                    let (claims, lacks_groups) = access_token::fit_claims(claims, budget);
-                    (claims, !lacks_groups)
-                }
-                None => self.id_token_claims(request, scope),
-            };
+            let (user_claims, is_complete) =
+                match ClaimMapper::new(view, (id, client), Account::User(&self.user), scope) {
+                    Some(mapper) => {
+                        let is_allowed = |name: &str| name != id && !access_token::is_denied(view, &user, name);
+                        mapper.extend_audience(ClaimTarget::IdToken, &mut audience, is_allowed);
+                        let defaults = || self.default_id_claims(request, &mapper.permitted_scope(scope));
+                        let claims = mapper.map_claims(ClaimTarget::IdToken, &sub, defaults);
+                        let budget = mapping::MAX_CLAIMS_BYTES.saturating_sub(audience.iter().map(String::len).sum());
+                        let (claims, lacks_groups) = access_token::fit_claims(claims, budget);
+                        (claims, !lacks_groups)
+                    }
+                    None => self.id_token_claims(request, scope),
+                };
             issued.id_token =
                 Some(self.id_token(request, &sub, nonce, issued.expires_in(), (user_claims, &audience))?);
             let logout_uri = request.caller.client.backchannel_logout_uri.as_ref();
@@ -311,7 +315,7 @@ impl SignIn {
         issued.user_claims.insert("acr".into(), ACR_VALUES[usize::from(self.is_mfa())].into());
         issued.session_state = Some(sid);
         // The password login has no client request, and its own kind of refresh token.
-        let expires_s = refresh_token::expiry(self, request.on.now.wall).seconds();
+        let expires_s = refresh_token::idle_expiry(self, request.on.now.wall).seconds();
         issued.refresh_envelope = request.client_request.map(|_| RefreshEnvelope { claims, expires_s });
     }
 
@@ -381,6 +385,6 @@ impl SignIn {
             nonce,
             told: user_claims,
         };
-        Ok(signer.jwt("JWT", &claims))
+        Ok(signer.build_jwt("JWT", &claims))
     }
 }

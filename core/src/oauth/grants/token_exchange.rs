@@ -21,7 +21,7 @@ pub(super) const GRANT: Grant = Grant {
     for_public: false,
     for_people: false,
     by_default: false,
-    issue,
+    issue: exchange_token,
 };
 
 /// The only type of token that is exchanged here, by its registered name (section 3).
@@ -29,7 +29,7 @@ const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 /// The longest chain of actors in one token.
 const MAX_ACTORS: usize = 8;
 
-fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+fn exchange_token(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN) {
         return Err(
@@ -37,7 +37,7 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
         );
     }
     // The rule for this client may have been made or changed on another node a moment ago.
-    let rule_error = |error| EarlyExit::Missing(on.state.newer(DataKey::Client(caller.id.to_string())), error);
+    let rule_error = |error| EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(caller.id.to_string())), error);
     let rule = on.state.get::<ExchangeRule>(&caller.id).ok_or_else(|| {
         rule_error(OAuthError::unauthorized_client("no token exchange rule is configured for this client"))
     })?;
@@ -46,8 +46,8 @@ fn issue(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError
     let actor = verified_token(request, "actor_token", "actor_token_type")?;
 
     let limits = TokenLimits {
-        aud: access_token::audience(&rule.audience, form).map_err(rule_error)?,
-        scope: scope(request, rule, &subject.claims).map_err(rule_error)?,
+        aud: access_token::resolve_audience(&rule.audience, form).map_err(rule_error)?,
+        scope: resolve_scope(request, rule, &subject.claims).map_err(rule_error)?,
         expires_in: lifetime_s(request, &subject, actor.as_ref()),
         act: act_claim(actor, &subject.claims)?,
         origin: Some(first_client(&subject.claims)),
@@ -85,7 +85,7 @@ fn check_user(
             "the user is not allowed to use this client or a service in the requested audience",
         )
     };
-    denied.map_or(Ok(()), |app| Err(EarlyExit::Missing(view.newer_use(&user.name, app), error())))
+    denied.map_or(Ok(()), |app| Err(EarlyExit::Missing(view.app_access_lookup(&user.name, app), error())))
 }
 
 /// The new token lives no longer than the subject token and the actor token.
@@ -119,7 +119,7 @@ fn verified_token(
     }
     let invalid = || invalid_param(name, "is invalid, expired or revoked");
     let AcceptedToken { claims, user } = validate_access_token(on, token, &SignatureCache::default())
-        .map_err(|fault| fault.stop(invalid(), OAuthError::not_ready()))?;
+        .map_err(|fault| fault.into_early_exit(invalid(), OAuthError::not_ready()))?;
     if claims.client_id == caller.id && claims.cnf.as_ref() != request.binding && claims.cnf.is_some() {
         return Err(invalid_param(name, "is bound to a key or certificate that this request does not use").into());
     }
@@ -138,7 +138,7 @@ fn verified_token(
 /// Returns the requested scopes, all of which the rule must allow. The default is the subject token's scopes that the
 /// rule allows. A standard scope such as `email` must also be in the subject token, so that an exchange reveals
 /// nothing more about the user.
-fn scope(
+fn resolve_scope(
     request: &GrantRequest<'_>,
     rule: &ExchangeRule,
     subject: &AccessTokenClaims,
@@ -181,7 +181,7 @@ fn known_cutoffs(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCu
     let inherited = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let [cluster, client, user, access] =
         [0, 1, 2, 3].map(|index| inherited.0.get(index).cloned().unwrap_or_default());
-    let origin = if claims.origin.is_some() { inherited.of_origin().0 } else { vec![client, access] };
+    let origin = if claims.origin.is_some() { inherited.for_original_client().0 } else { vec![client, access] };
     let own = &*request.caller.id;
     let now = |subject| request.on.state.cutoffs(&[subject]).0;
     let person = person.as_ref().map(|person| CutoffSubject::Access { user: &person.name, client: own });

@@ -1,4 +1,4 @@
-//! The documents that describe a realm.
+//! Builds the discovery and realm information documents that apps configured for a Keycloak realm expect.
 
 use serde_json::{Value, json};
 

@@ -30,7 +30,7 @@ impl Decision for LogOutByRefreshToken {
         }
         let token = self.0.form.get("refresh_token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
-        let (sid, revocation) = refresh_token::end(on, &caller, token, &self.0.decrypted)?;
+        let (sid, revocation) = refresh_token::end_grant(on, &caller, token, &self.0.decrypted)?;
         let changes: Vec<Change> = sign_out(on, sid, None).into_iter().chain([revocation]).collect();
         Ok((sid, changes))
     }

@@ -10,7 +10,7 @@ use crate::state::{Client, View};
 /// The claims in which an app receives roles.
 pub(in crate::oauth) const CLAIMS: [&str; 2] = ["realm_access", "resource_access"];
 
-/// The most bytes that client roles add to a token's audience.
+/// The maximum number of bytes that client roles add to a token's audience.
 const MAX_AUDIENCE_BYTES: usize = 1024;
 
 /// A role with its client ID, which is empty for a realm role.
@@ -20,8 +20,8 @@ pub(in crate::oauth) type Role<'a> = (&'a str, &'a str);
 pub(in crate::oauth) fn of_user<'a>(view: &'a View, user: &'a str) -> impl Iterator<Item = Role<'a>> {
     view.attributes_of(user).flat_map(move |own| {
         let of_clients =
-            own.all(CLIENT_ROLES).map(move |role| parse(view, role)).filter(|(owner, _)| !owner.is_empty());
-        own.all(REALM_ROLES).map(|role| ("", role.as_str())).chain(of_clients)
+            own.all_values(CLIENT_ROLES).map(move |role| parse(view, role)).filter(|(owner, _)| !owner.is_empty());
+        own.all_values(REALM_ROLES).map(|role| ("", role.as_str())).chain(of_clients)
     })
 }
 
@@ -42,7 +42,7 @@ pub(in crate::oauth) fn add_for_user(view: &View, client: &Client, user: &str, c
 }
 
 /// The role claims of the tokens that an app obtains for itself.
-pub(super) fn of_service(view: &View, client: &Client) -> Map<String, Value> {
+pub(super) fn service_role_claims(view: &View, client: &Client) -> Map<String, Value> {
     render(client.keycloak_service_roles.iter().flatten().map(|role| parse(view, role)))
 }
 
@@ -57,7 +57,7 @@ pub(in crate::oauth) fn extend_audience(
     let mut claims = Map::new();
     match user {
         Some(user) => add_for_user(view, client, user, &mut claims),
-        None => claims = of_service(view, client),
+        None => claims = service_role_claims(view, client),
     }
     let owners = claims.get(CLAIMS[1]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
     let (mut all, mut room) = (audience.to_vec(), MAX_AUDIENCE_BYTES);

@@ -3,9 +3,9 @@
 use crate::state::Client;
 
 /// The default scopes of an app that does not list its own.
-const DEFAULTS: [&str; 2] = ["email", "profile"];
+const DEFAULT_SCOPES: [&str; 2] = ["email", "profile"];
 /// Built-in scopes that Keycloak accepts in requests, but never lists in tokens or responses.
-const UNLISTED: [&str; 5] = ["acr", "basic", "roles", "service_account", "web-origins"];
+const UNLISTED_SCOPES: [&str; 5] = ["acr", "basic", "roles", "service_account", "web-origins"];
 
 /// The `scope` parameter of an app from Keycloak, with those of its default scopes that satisfy `is_available`. `None`
 /// for other apps.
@@ -17,12 +17,13 @@ pub(in crate::oauth) fn with_defaults(
     client.keycloak_realm.as_ref()?;
     let mut defaults: Vec<&str> = match &client.keycloak_default_scopes {
         Some(scopes) => scopes.iter().map(String::as_str).collect(),
-        None => DEFAULTS.to_vec(),
+        None => DEFAULT_SCOPES.to_vec(),
     };
     defaults.retain(|name| is_available(name));
     let names = requested.unwrap_or_default().split(' ').chain(defaults);
     // A mapping can depend on an optional scope only if the grant records it.
-    let is_listed = |name: &str| !UNLISTED.contains(&name) || client.maps_claims() && client.scopes.contains(name);
+    let is_listed =
+        |name: &str| !UNLISTED_SCOPES.contains(&name) || client.maps_claims() && client.scopes.contains(name);
     // Mappings apply for a default scope even if tokens cannot list it.
     let is_implied = |name: &str| {
         client.maps_claims()
@@ -33,7 +34,7 @@ pub(in crate::oauth) fn with_defaults(
 }
 
 /// The granted scopes that a token lists.
-pub(in crate::oauth) fn listed(client: &Client, granted: String) -> Option<String> {
+pub(in crate::oauth) fn listed_scopes(client: &Client, granted: String) -> Option<String> {
     if client.keycloak_unlisted_scopes.is_empty() {
         return Some(granted);
     }

@@ -16,7 +16,7 @@ const REFRESH_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9";
 /// The claims that an access token has in addition to those about its user.
 pub(in crate::oauth) fn access_claims(view: &View, client: &Client, token: &AccessTokenClaims) -> Map<String, Value> {
     let is_clients_own = is_clients_own(token);
-    let mut claims = if is_clients_own { roles::of_service(view, client) } else { Map::new() };
+    let mut claims = if is_clients_own { roles::service_role_claims(view, client) } else { Map::new() };
     if is_clients_own && token.scope.as_deref().unwrap_or_default().split(' ').any(|scope| scope == "profile") {
         claims.insert("preferred_username".into(), service_username(&token.client_id).into());
     }
@@ -59,7 +59,7 @@ impl RefreshEnvelope {
         let texts = [("typ", "Refresh"), ("iss", &token.iss), ("sub", &token.sub), ("azp", &token.client_id)];
         self.claims.extend(texts.map(|(name, value)| (name.to_owned(), value.into())));
         self.claims.extend([("iat".to_owned(), token.iat.into()), ("exp".to_owned(), self.expires_s.into())]);
-        format!("{}.{sealed}", jwt::unsigned(REFRESH_HEADER, &self.claims))
+        format!("{}.{sealed}", jwt::encode_unsigned(REFRESH_HEADER, &self.claims))
     }
 }
 

@@ -12,7 +12,7 @@ use crate::state::{
 };
 use crate::time::Wall;
 
-/// The most servers that a grant or token records. For further ones, timestamps are compared.
+/// The maximum number of servers that a grant or token records. For further ones, timestamps are compared.
 const MAX_RECORDS: usize = 16;
 
 /// An MCP server at the time when a user's grant began.
@@ -43,25 +43,25 @@ pub(in crate::oauth) struct ServerAccess<'a> {
 }
 
 /// The part of a grant or token that is for one audience.
-struct Target<'a> {
+struct AudienceTarget<'a> {
     access: ServerAccess<'a>,
     audience: &'a str,
     /// The IDs of the servers that have this URL now.
     servers: Vec<&'a str>,
 }
 
-fn hash(audience: &str) -> u64 {
+fn hash_audience(audience: &str) -> u64 {
     let hash = blake3::hash(audience.as_bytes());
     u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
 }
 
 fn records_for<'a>(records: &'a [ServerRecord], audience: &str) -> impl Iterator<Item = &'a ServerRecord> {
-    records.iter().filter(move |record| record.audience == hash(audience))
+    records.iter().filter(move |record| record.audience == hash_audience(audience))
 }
 
 /// The records for a new grant or token; `None` if its audience contains no URL. Those of the grant from which it
 /// derives take precedence, because they may list cutoffs that this node has not received.
-pub(in crate::oauth) fn record(
+pub(in crate::oauth) fn build_records(
     view: &View,
     user: &str,
     audience: &[impl AsRef<str>],
@@ -74,14 +74,19 @@ pub(in crate::oauth) fn record(
             if records_for(inherited, url).all(|record| record.server != id) {
                 let known = view.cutoffs(&CutoffSubject::of_app(user, id)).to_text();
                 let has_scopes = !server.scopes.is_empty();
-                records.push(ServerRecord { audience: hash(url), server: id.to_owned(), known, has_scopes });
+                records.push(ServerRecord { audience: hash_audience(url), server: id.to_owned(), known, has_scopes });
             }
         }
         if records_for(&records, url).next().is_none()
             && let Some(resource) = canonical_mcp_resource(url)
         {
             let known = view.cutoffs(&CutoffSubject::of_app(user, &resource)).to_text();
-            records.push(ServerRecord { audience: hash(url), server: String::new(), known, has_scopes: false });
+            records.push(ServerRecord {
+                audience: hash_audience(url),
+                server: String::new(),
+                known,
+                has_scopes: false,
+            });
         }
     }
     records.sort_by_key(|record| record.server.is_empty());
@@ -124,12 +129,12 @@ impl ServerAccess<'_> {
     /// Checks that the access to one audience was not revoked.
     pub fn check(self, on: &Context<'_>, audience: &str) -> Validity {
         let servers = on.state.mcp_servers_at(audience).into_iter().map(|(id, _)| id).collect();
-        let validity = on.state.check(&Target { access: self, audience, servers }, on.now.wall);
+        let validity = on.state.check(&AudienceTarget { access: self, audience, servers }, on.now.wall);
         enforce(Mutant::FixedMcpClientOutlivesRevocation, validity)
     }
 }
 
-impl Revocable for Target<'_> {
+impl Revocable for AudienceTarget<'_> {
     const KIND: CredentialKind = CredentialKind::Grant;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
@@ -139,8 +144,8 @@ impl Revocable for Target<'_> {
         let subjects = |server| CutoffSubject::of_app(user.unwrap_or_default(), server);
         for ServerRecord { server, known, .. } in records_for(records, self.audience) {
             let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
-            require.app(server)?;
-            require.cutoffs_in(&subjects(server), known)?;
+            require.app_not_deleted(server)?;
+            require.no_new_cutoffs_from_text(&subjects(server), known)?;
         }
         for server in &self.servers {
             if records_for(records, self.audience).all(|record| record.server != *server) {

@@ -9,7 +9,7 @@ use crate::codec;
 use crate::mutants::mutate;
 use crate::oauth::assertion::Assertion;
 use crate::oauth::claims::OFFLINE_ACCESS;
-use crate::oauth::client::{Caller, authenticate};
+use crate::oauth::client::{CallingClient, authenticate};
 use crate::oauth::client_keys::{CLIENT_KEYS_UNAVAILABLE, is_unavailable};
 use crate::oauth::{ClientRequest, Form, OAuthError};
 use crate::request::{Context, EarlyExit};
@@ -19,7 +19,7 @@ use crate::state::{
 };
 
 /// The profile of every client without a stored one at the token endpoint. Its code or refresh token has the rest.
-static UNSTORED: LazyLock<Client> = LazyLock::new(|| McpClient::default().into_profile());
+static DEFAULT_CLIENT_PROFILE: LazyLock<Client> = LazyLock::new(|| McpClient::default().into_profile());
 
 /// What codes, refresh tokens and access tokens for an MCP server carry, so that no node fetches a document again.
 #[derive(Clone, Debug, Encode, Decode)]
@@ -47,10 +47,10 @@ pub(in crate::oauth) struct McpGrant {
 pub(in crate::oauth) fn authenticate_for_tokens<'a>(
     on: &Context<'a>,
     presentation: &'a ClientRequest,
-) -> Result<Caller<'a>, EarlyExit<OAuthError>> {
+) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
     if on.state.has_mcp_servers() {
         let id = presentation.form.get("client_id").map_or_else(|| presentation.client_id().into(), Into::into);
-        let caller = Caller { id, client: &UNSTORED };
+        let caller = CallingClient { id, client: &DEFAULT_CLIENT_PROFILE };
         if on.state.unstored_client(&caller.id).is_some() {
             return Ok(caller);
         }
@@ -59,37 +59,39 @@ pub(in crate::oauth) fn authenticate_for_tokens<'a>(
 }
 
 impl McpGrant {
-    pub fn binding_of(server: &Client) -> [u8; 16] {
+    pub fn server_binding(server: &Client) -> [u8; 16] {
         let hash = blake3::hash(&codec::to_cbor(&(server.created, server.creation, &server.mcp_resource)));
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
 
     /// The server's subjects whose cutoffs end the grant. They have the places of a token's `origin`.
-    pub fn subjects<'a>(&'a self, user: &'a str) -> [CutoffSubject<'a>; 2] {
+    pub fn cutoff_subjects<'a>(&'a self, user: &'a str) -> [CutoffSubject<'a>; 2] {
         CutoffSubject::of_app(user, &self.server)
     }
 
-    pub(super) fn origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {
+    pub(super) fn client_origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {
         let is_document =
-            client_id != self.client_key && McpClientKind::of(client_id) == Some(McpClientKind::Document);
+            client_id != self.client_key && McpClientKind::from_client_id(client_id) == Some(McpClientKind::Document);
         McpClientOrigin { document: is_document.then_some(client_id), redirect_uri: &self.redirect_uri }
     }
 
     /// The server, unless it was deleted or re-created, or has another URL now.
-    pub fn server<'a>(&self, view: &'a View) -> Option<&'a Client> {
-        view.app_using(AppProtocol::Mcp, &self.server).filter(|server| McpGrant::binding_of(server) == self.binding)
+    pub fn current_server<'a>(&self, view: &'a View) -> Option<&'a Client> {
+        view.app_using(AppProtocol::Mcp, &self.server)
+            .filter(|server| McpGrant::server_binding(server) == self.binding)
     }
 
     /// Checks that the server still exists, accepts the client, and may be used by the user. The error names the data
     /// of which a peer may have a newer value.
     pub fn check(&self, view: &View, client_id: &str, user: &str, is_mfa: bool) -> Result<(), MissingData> {
-        let resource = self.server(view).and_then(|server| server.mcp_resource.as_deref());
-        let Some(resource) = resource.filter(|resource| view.admits_mcp_client(resource, self.origin(client_id)))
+        let resource = self.current_server(view).and_then(|server| server.mcp_resource.as_deref());
+        let Some(resource) =
+            resource.filter(|resource| view.admits_mcp_client(resource, self.client_origin(client_id)))
         else {
-            return Err(view.newer(DataKey::Client(self.server.clone())));
+            return Err(view.newer_lookup(DataKey::Client(self.server.clone())));
         };
         match mutate!(McpRuleUnread, view.denied_mcp_server(user, resource, is_mfa), { None }) {
-            Some((server, _)) => Err(view.newer_use(user, server)),
+            Some((server, _)) => Err(view.app_access_lookup(user, server)),
             None => Ok(()),
         }
     }
@@ -105,7 +107,7 @@ impl McpGrant {
         let client = Client {
             auth_method: ClientAuthMethod::PrivateKeyJwt,
             jwks_uri: Some(jwks_uri.clone()),
-            ..UNSTORED.clone()
+            ..DEFAULT_CLIENT_PROFILE.clone()
         };
         let failed = || OAuthError::invalid_client("client authentication failed");
         let assertion = request.form.get("client_assertion").ok_or_else(failed)?;
@@ -126,16 +128,17 @@ impl McpGrant {
         }
     }
 
-    /// The scopes of an access token: those of the grant that the server still has. If `asked` names any of the
+    /// The scopes of an access token: those of the grant that the server still has. If `requested` names any of the
     /// server's scopes, only those are included.
-    pub fn token_scope(server: &Client, granted: &str, asked: Option<&str>) -> Result<String, OAuthError> {
-        let asked: Vec<&str> =
-            asked.unwrap_or_default().split(' ').filter(|name| server.scopes.contains(*name)).collect();
-        if !asked.iter().all(|name| granted.split(' ').any(|granted| granted == *name)) {
+    pub fn token_scope(server: &Client, granted: &str, requested: Option<&str>) -> Result<String, OAuthError> {
+        let requested: Vec<&str> =
+            requested.unwrap_or_default().split(' ').filter(|name| server.scopes.contains(*name)).collect();
+        if !requested.iter().all(|name| granted.split(' ').any(|granted| granted == *name)) {
             return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
         }
         let is_kept = |name: &&str| {
-            *name == OFFLINE_ACCESS || server.scopes.contains(*name) && (asked.is_empty() || asked.contains(name))
+            *name == OFFLINE_ACCESS
+                || server.scopes.contains(*name) && (requested.is_empty() || requested.contains(name))
         };
         Ok(granted.split(' ').filter(is_kept).collect::<Vec<_>>().join(" "))
     }

@@ -12,13 +12,13 @@ use crate::config::{MAX_MCP_CLIENT_ID_BYTES, MAX_MCP_DOCUMENT_BYTES, MAX_MCP_RED
 use crate::mutants::{Mutant, trigger};
 use crate::oauth::OAuthError;
 use crate::request::{Context, EarlyExit, UrlSource, Work};
-use crate::state::text::{check_https_url, check_redirect_uri, is_on_this_machine};
+use crate::state::text::{check_https_url, check_redirect_uri, is_loopback_or_private_scheme};
 use crate::state::{Client, ClientAuthMethod, MCP_REGISTRATION_PREFIX, McpClientKind};
-use crate::uri::{self, Components};
+use crate::uri::{self, UriComponents};
 
 /// A longer client name is shortened to this many characters.
 const MAX_NAME_CHARS: usize = 60;
-/// The most bytes of `jwks_uri`, which codes and refresh tokens carry.
+/// The maximum length in bytes of `jwks_uri`, which codes and refresh tokens carry.
 const MAX_JWKS_URI_BYTES: usize = 256;
 /// A node uses a fetched document for this long, unless its `Cache-Control` header sets a shorter time.
 const DOCUMENT_TTL: Duration = Duration::from_secs(600);
@@ -120,7 +120,9 @@ impl McpClient {
             return Err("the URL in client_id must have a path, and no username, fragment or dot segment".into());
         }
         let fetch = |max_age| Work::Fetch { address: id.to_owned(), max_age, source: UrlSource::SelfRegistered };
-        let Some((text, is_fresh)) = on.known.fetched(id) else { return Err(EarlyExit::Work(fetch(DOCUMENT_TTL))) };
+        let Some((text, is_fresh)) = on.known.fetched_document(id) else {
+            return Err(EarlyExit::Work(fetch(DOCUMENT_TTL)));
+        };
         let text = text.ok_or("cannot fetch the client metadata document: the node's log shows the cause");
         match text.and_then(|text| McpClient::from_document(id, text)) {
             Ok(client) if is_fresh || fits(&client) => Ok(client),
@@ -148,8 +150,9 @@ const UNUSABLE_URI: &str =
 
 fn is_document_url(url: &str) -> bool {
     let is_dots = |segment: &str| matches!(segment.to_ascii_lowercase().replace("%2e", ".").as_str(), "." | "..");
-    let has_path = Components::parse(url).is_some_and(|url| url.path.len() > 1 && !url.path.split('/').any(is_dots));
-    has_path && !url.contains('#') && check_https_url("client_id", url).is_ok() && uri::normalized(url).is_some()
+    let has_path =
+        UriComponents::parse(url).is_some_and(|url| url.path.len() > 1 && !url.path.split('/').any(is_dots));
+    has_path && !url.contains('#') && check_https_url("client_id", url).is_ok() && uri::normalize_url(url).is_some()
 }
 
 fn redirect_uris(metadata: &Value) -> Result<Vec<String>, &'static str> {
@@ -160,8 +163,8 @@ fn redirect_uris(metadata: &Value) -> Result<Vec<String>, &'static str> {
 
 /// Plain HTTP is allowed only on the user's own machine.
 fn is_usable(uri: &str) -> bool {
-    let is_https = Components::parse(uri).is_some_and(|uri| uri.default_port() == Some(443));
-    check_redirect_uri("redirect_uris", uri, false).is_ok() && (is_https || is_on_this_machine(uri))
+    let is_https = UriComponents::parse(uri).is_some_and(|uri| uri.default_port() == Some(443));
+    check_redirect_uri("redirect_uris", uri, false).is_ok() && (is_https || is_loopback_or_private_scheme(uri))
 }
 
 /// The client's name, without characters that could hide or reorder the text around it.

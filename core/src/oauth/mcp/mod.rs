@@ -18,7 +18,7 @@ use crate::state::{McpClientKind, mcp_client_key};
 
 /// The client ID for the audit log. An ID that contains a registration is long, so its key replaces it.
 pub(super) fn audit_name(id: &str) -> String {
-    match McpClientKind::of(id) {
+    match McpClientKind::from_client_id(id) {
         Some(McpClientKind::Registration) if McpClient::from_id(id).is_some() => mcp_client_key(id),
         _ => id.to_owned(),
     }

@@ -6,7 +6,7 @@ use super::McpGrant;
 use crate::mutants::perform;
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
-use crate::state::{Client, KnownCutoffs, Mark, View};
+use crate::state::{Client, KnownCutoffs, RevocationMark, View};
 
 /// An authorization request of a self-registered client for an MCP server.
 pub(in crate::oauth) struct McpRequest {
@@ -42,15 +42,15 @@ impl McpRequest {
         let resource = server.mcp_resource.clone().unwrap_or_default();
         let grant = McpGrant {
             server: server_id.to_owned(),
-            binding: McpGrant::binding_of(server),
+            binding: McpGrant::server_binding(server),
             client_key: key.to_owned(),
             redirect_uri: redirect_uri.to_owned(),
             jwks_uri: client.jwks_uri.clone().filter(|_| !is_stored),
         };
-        if !view.admits_mcp_client(&resource, grant.origin(id)) {
+        if !view.admits_mcp_client(&resource, grant.client_origin(id)) {
             return Err(OAuthError::unauthorized_client("this MCP server does not accept this client"));
         }
-        let scope = scope(server, client, form.get("scope").unwrap_or_default())?;
+        let scope = resolve_scope(server, client, form.get("scope").unwrap_or_default())?;
         Ok(Some(McpRequest { name: server.name.clone(), resource, scope, grant }))
     }
 
@@ -59,13 +59,14 @@ impl McpRequest {
     pub fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
         perform!(McpConsentShared, {
-            let known =
-                KnownCutoffs(self.grant.subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect())
-                    .to_text();
+            let known = KnownCutoffs(
+                self.grant.cutoff_subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect(),
+            )
+            .to_text();
             hash.update(&self.grant.binding).update(known.as_bytes());
             // The cutoffs expire, which alone would restore the entries from before a revocation.
             let client = &self.grant.server;
-            for writes in view.known_marks(&[Mark::App(client), Mark::Access { user, client }]) {
+            for writes in view.known_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }]) {
                 hash.update(writes.as_bytes());
             }
         });
@@ -103,15 +104,15 @@ fn named_server<'a>(
 
 /// The server's scopes that the request names, or all of them if it names none. OpenID Connect scopes are ignored:
 /// clients copy them from the discovery document if the server publishes no scopes.
-fn scope(server: &Client, client: &Client, asked: &str) -> Result<String, OAuthError> {
-    let asked = || asked.split(' ').filter(|name| !name.is_empty());
-    let mut names: BTreeSet<&str> = asked().filter(|name| server.scopes.contains(*name)).collect();
+fn resolve_scope(server: &Client, client: &Client, requested: &str) -> Result<String, OAuthError> {
+    let requested = || requested.split(' ').filter(|name| !name.is_empty());
+    let mut names: BTreeSet<&str> = requested().filter(|name| server.scopes.contains(*name)).collect();
     if names.is_empty() {
-        if !server.scopes.is_empty() && !asked().all(is_reserved_scope) {
+        if !server.scopes.is_empty() && !requested().all(is_reserved_scope) {
             return Err(OAuthError::invalid_scope("the MCP server has none of the requested scopes"));
         }
         names.extend(server.scopes.iter().map(String::as_str));
     }
-    names.extend(asked().filter(|name| *name == OFFLINE_ACCESS && client.grants.contains("refresh_token")));
+    names.extend(requested().filter(|name| *name == OFFLINE_ACCESS && client.grants.contains("refresh_token")));
     Ok(Vec::from_iter(names).join(" "))
 }

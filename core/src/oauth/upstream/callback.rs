@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use super::id_token::{self, ExpectedClaims, MAX_SUBJECT_CHARS};
 use super::{
-    FLOW_TTL_MS, LEEWAY_S, Metadata, UpstreamLogin, bearer_request, fetch, github, hash, parse_object, provider,
+    FLOW_TTL_MS, LEEWAY_S, Metadata, UpstreamLogin, bearer_request, fetch, find_provider, github, hash, parse_object,
     redirect_uri, userinfo,
 };
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
@@ -23,7 +23,7 @@ use crate::time::Wall;
 /// A sign-in counts as this old if the provider neither received `prompt=login` nor reports when the user signed in.
 const ASSUMED_AUTH_AGE_MS: u64 = 3600 * 1000;
 /// The issuer of Sign in with Apple.
-const APPLE: &str = "https://appleid.apple.com";
+const APPLE_ISSUER: &str = "https://appleid.apple.com";
 
 /// Continues the sign-in of a user who returns from an upstream provider.
 pub struct UpstreamCallback {
@@ -59,18 +59,18 @@ impl Question for UpstreamCallback {
         let flow = match self.flow_state(on) {
             Ok(flow) => flow,
             Err(stop) => {
-                return stop.outcome(|fault| UpstreamCallbackResult {
+                return stop.into_outcome(|fault| UpstreamCallbackResult {
                     request: None,
                     ties: Vec::new(),
                     who: Err(fault),
                 });
             }
         };
-        let who = self.identity(on, &flow);
+        let who = self.fetch_identity(on, &flow);
         let returned = |who| UpstreamCallbackResult { request: Some(flow.request), ties: flow.link_session, who };
         match who {
             Ok(who) => Outcome::answer(returned(Ok(who))),
-            Err(stop) => stop.outcome(|fault| returned(Err(fault))),
+            Err(stop) => stop.into_outcome(|fault| returned(Err(fault))),
         }
     }
 }
@@ -87,7 +87,7 @@ impl UpstreamCallback {
         let flow: UpstreamLogin =
             sealed::open(on, PayloadKind::UpstreamLogin, sealed).map_err(|error| match error {
                 DecryptError::Invalid => stale.into(),
-                DecryptError::Missing(thing) => EarlyExit::Missing(on.state.newer(thing), stale),
+                DecryptError::Missing(thing) => EarlyExit::Missing(on.state.newer_lookup(thing), stale),
             })?;
         let ends = Wall(flow.started_at.0.saturating_add(FLOW_TTL_MS));
         let state_matches = carried.is_empty() || flow.nonce() == state;
@@ -95,11 +95,15 @@ impl UpstreamCallback {
         if is_ours && !on.state.has_expired(ends, on.now.wall) { Ok(flow) } else { Err(stale.into()) }
     }
 
-    fn identity(&self, on: &Context<'_>, flow: &UpstreamLogin) -> Result<ExternalIdentity, EarlyExit<UpstreamFault>> {
-        let upstream = provider(on.state, &self.upstream)?;
+    fn fetch_identity(
+        &self,
+        on: &Context<'_>,
+        flow: &UpstreamLogin,
+    ) -> Result<ExternalIdentity, EarlyExit<UpstreamFault>> {
+        let upstream = find_provider(on.state, &self.upstream)?;
         // Checking `iss` before the code is redeemed prevents mix-up attacks (RFC 9207).
         if self.answer.get("iss").is_some_and(|issuer| issuer != upstream.issuer) {
-            let near_miss = NearMiss::among(self.answer.get("iss"), &upstream.issuer);
+            let near_miss = NearMiss::find_closest(self.answer.get("iss"), &upstream.issuer);
             let problem = explained!("the iss parameter does not match the provider's issuer URL", near_miss);
             return Err(UpstreamFault::Untrue(problem).into());
         }
@@ -112,18 +116,18 @@ impl UpstreamCallback {
             )
             .into());
         }
-        let response = fetch(on, token_request(on.state, upstream, &metadata, code, &flow.verifier()))?;
+        let response = fetch(on, token_request(on.state, upstream, &metadata, code, &flow.pkce_verifier()))?;
         let tokens = parse_object(response).or_else(|fault| form_tokens(upstream, response).ok_or(fault))?;
         // GitHub and others report errors with status 200.
         if tokens.get("error").is_some_and(Value::is_string) {
             return Err(UpstreamFault::Unreachable.into());
         }
         let (mut claims, authenticated) = account_claims(on, upstream, &metadata, flow, &tokens)?;
-        if upstream.issuer == APPLE {
+        if upstream.issuer == APPLE_ISSUER {
             claims.extend(self.names_from_apple());
         }
         ExternalIdentity::map_claims(upstream, &mut claims);
-        let subject = subject(&claims).ok_or(UpstreamFault::Untrue(
+        let subject = subject_claim(&claims).ok_or(UpstreamFault::Untrue(
             "the userinfo response has no user ID; map its field with the claims option, as in sub = id",
         ))?;
         Ok(ExternalIdentity { upstream: upstream.name.clone(), subject, claims, authenticated })
@@ -162,21 +166,21 @@ fn account_claims(
     if upstream.protocol != UpstreamProtocol::OpenId {
         let authenticated = auth_time(on, flow, metadata, &Map::new())?;
         let claims = match upstream.protocol {
-            UpstreamProtocol::GitHub => github::claims(on, upstream, access_token()?)?,
+            UpstreamProtocol::GitHub => github::fetch_claims(on, upstream, access_token()?)?,
             _ => parse_object(fetch(on, bearer_request(access_token()?, &upstream.userinfo_endpoint))?)?,
         };
         return Ok((claims, authenticated));
     }
     let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
     let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &flow.nonce() };
-    let claims = id_token::claims(on, id_token, &expected)?;
+    let claims = id_token::verified_claims(on, id_token, &expected)?;
     let authenticated = auth_time(on, flow, metadata, &claims)?;
     let Some(endpoint) = &metadata.userinfo_endpoint else { return Ok((claims, authenticated)) };
     Ok((userinfo::merge(on, claims, endpoint, access_token()?, &expected)?, authenticated))
 }
 
 /// The subject identifier. Many plain OAuth 2.0 providers use a number.
-fn subject(claims: &Map<String, Value>) -> Option<String> {
+fn subject_claim(claims: &Map<String, Value>) -> Option<String> {
     match claims.get("sub")? {
         Value::String(text) if (1..=MAX_SUBJECT_CHARS).contains(&text.len()) => Some(text.clone()),
         // Larger numbers are rounded when they are parsed, so two users could get the same identifier.

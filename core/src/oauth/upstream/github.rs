@@ -42,7 +42,7 @@ struct Team {
 }
 
 /// The REST API, with one user's access token.
-struct Api<'a> {
+struct GitHubApi<'a> {
     on: &'a Context<'a>,
     url: String,
     access_token: &'a str,
@@ -60,14 +60,14 @@ pub(super) fn metadata(upstream: &Upstream) -> Metadata {
 }
 
 /// The user's account as standard claims. Groups have the form `organization` or `organization/team`.
-pub(super) fn claims(
+pub(super) fn fetch_claims(
     on: &Context<'_>,
     upstream: &Upstream,
     access_token: &str,
 ) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
-    let api = Api { on, url: api_url(&upstream.base_url), access_token };
+    let api = GitHubApi { on, url: api_url(&upstream.base_url), access_token };
     let user: User = api.get("/user")?;
-    let scopes = metadata(upstream).scopes(upstream);
+    let scopes = metadata(upstream).scopes_to_request(upstream);
     // The address in `/user` is the public one, which many users do not set.
     let may_read_email = scopes.iter().any(|scope| [EMAIL_SCOPE, "user"].contains(scope));
     let emails: Vec<Email> = if may_read_email { api.list("/user/emails")? } else { Vec::new() };
@@ -100,7 +100,7 @@ pub(super) fn api_url(base_url: &str) -> String {
     }
 }
 
-impl Api<'_> {
+impl GitHubApi<'_> {
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, EarlyExit<UpstreamFault>> {
         let text = fetch(self.on, bearer_request(self.access_token, &format!("{}{path}", self.url)))?;
         let malformed = UpstreamFault::Untrue("the GitHub API response is malformed or incomplete");

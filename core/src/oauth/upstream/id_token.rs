@@ -23,7 +23,7 @@ pub(super) struct ExpectedClaims<'a> {
 }
 
 /// The claims of an ID token, if it is genuine and meant for this server and this browser.
-pub(super) fn claims(
+pub(super) fn verified_claims(
     on: &Context<'_>,
     token: &str,
     expected: &ExpectedClaims<'_>,
@@ -47,7 +47,7 @@ pub(super) fn is_signed_by_provider(
 ) -> Result<bool, EarlyExit<UpstreamFault>> {
     let published = fetch(on, UpstreamRequest::read(keys))?;
     let is_verified = serde_json::from_str::<Value>(published).is_ok_and(|keys| token.is_signed_by_one_of(on, &keys));
-    match on.known.called(keys) {
+    match on.known.provider_response(keys) {
         _ if is_verified => Ok(true),
         Some((_, false)) => {
             Err(EarlyExit::Work(Work::Call(UpstreamRequest { anew: true, ..UpstreamRequest::read(keys) })))
@@ -68,18 +68,18 @@ fn claims_error(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> O
         Some(party) => party == client_id,
         None => !is_for_others,
     };
-    let has_subject = token.text("sub").is_some_and(|sub| !sub.is_empty() && sub.len() <= MAX_SUBJECT_CHARS);
-    let is_unexpired = token.date("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
-    let issued_at = token.date("iat").flatten();
+    let has_subject = token.string_claim("sub").is_some_and(|sub| !sub.is_empty() && sub.len() <= MAX_SUBJECT_CHARS);
+    let is_unexpired = token.date_claim("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
+    let issued_at = token.date_claim("iat").flatten();
     let is_new = issued_at.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
     let has_nonce = match token.claims.get("nonce") {
         None | Some(Value::Null) => expected.upstream.allows_missing_nonce,
         Some(nonce) => nonce == expected.nonce,
     };
-    let near_miss = NearMiss::among(token.text("iss"), &expected.upstream.issuer);
+    let near_miss = NearMiss::find_closest(token.string_claim("iss"), &expected.upstream.issuer);
     let checks = [
         (
-            token.text("iss") == Some(&expected.upstream.issuer),
+            token.string_claim("iss") == Some(&expected.upstream.issuer),
             explained!("the ID token has the wrong issuer", near_miss),
         ),
         (is_for_us && is_party, "the ID token was issued to another client"),

@@ -9,7 +9,7 @@ use crate::oauth::near_miss::{NearMiss, explained};
 use crate::request::{Context, EarlyExit, UpstreamRequest};
 
 /// Google and the values of `prompt` that it supports. It refuses all others, `login` too, and its metadata do not list them.
-const GOOGLE: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
+const GOOGLE_PROMPTS: (&str, [&str; 3]) = ("https://accounts.google.com", ["none", "consent", "select_account"]);
 
 /// The metadata of a provider (OpenID Connect Discovery, section 3).
 #[derive(Default, Deserialize)]
@@ -33,7 +33,7 @@ pub(super) struct Metadata {
 impl Metadata {
     /// The metadata of a provider, cached as long as the provider allows. An expired copy is not used, so that users
     /// are not sent to a provider that is down.
-    pub fn of(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
+    pub fn current(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
         Metadata::load(on, upstream, false)
     }
 
@@ -48,14 +48,14 @@ impl Metadata {
         accepts_stale: bool,
     ) -> Result<Metadata, EarlyExit<UpstreamFault>> {
         let call = || UpstreamRequest { accepts_stale, ..UpstreamRequest::read(Metadata::discovery_url(upstream)) };
-        match Metadata::configured(upstream) {
+        match Metadata::from_config(upstream) {
             Some(metadata) => Ok(metadata),
             None => Ok(Metadata::parse(upstream, fetch(on, call())?)?),
         }
     }
 
     /// The metadata that follow from the configuration; `None` if they have to be discovered.
-    pub fn configured(upstream: &Upstream) -> Option<Metadata> {
+    pub fn from_config(upstream: &Upstream) -> Option<Metadata> {
         match upstream.protocol {
             UpstreamProtocol::OpenId => None,
             UpstreamProtocol::GitHub => Some(github::metadata(upstream)),
@@ -105,18 +105,19 @@ impl Metadata {
     pub fn supports_prompt(&self, prompt: &str) -> bool {
         match &self.prompt_values_supported {
             Some(values) => values.iter().any(|value| value == prompt),
-            None => self.issuer != GOOGLE.0 || GOOGLE.1.contains(&prompt),
+            None => self.issuer != GOOGLE_PROMPTS.0 || GOOGLE_PROMPTS.1.contains(&prompt),
         }
     }
 
     /// The scopes to request. Many providers send groups only for the scope `groups`, and others reject that scope.
-    pub fn scopes<'a>(&self, upstream: &'a Upstream) -> Vec<&'a str> {
+    pub fn scopes_to_request<'a>(&self, upstream: &'a Upstream) -> Vec<&'a str> {
         let mut scopes: Vec<&str> = upstream.scopes.iter().map(String::as_str).collect();
         match upstream.protocol {
             UpstreamProtocol::OpenId if scopes.is_empty() => {
                 scopes.extend(["openid", "profile", "email"]);
-                scopes
-                    .extend((upstream.uses_groups() && lists(&self.scopes_supported, "groups")).then_some("groups"));
+                scopes.extend(
+                    (upstream.uses_groups() && list_contains(&self.scopes_supported, "groups")).then_some("groups"),
+                );
             }
             UpstreamProtocol::OpenId if !scopes.contains(&"openid") => scopes.insert(0, "openid"),
             UpstreamProtocol::GitHub if scopes.is_empty() => {
@@ -130,13 +131,13 @@ impl Metadata {
 
     /// How to send the client secret. `client_secret_basic` is the default of the standard (RFC 8414, section 2).
     pub fn auth_method(&self, upstream: &Upstream) -> UpstreamAuthMethod {
-        let supports = |method| lists(&self.token_endpoint_auth_methods_supported, method);
+        let supports = |method| list_contains(&self.token_endpoint_auth_methods_supported, method);
         let requires_post = supports("client_secret_post") && !supports("client_secret_basic");
         let advertised = if requires_post { UpstreamAuthMethod::SecretPost } else { UpstreamAuthMethod::SecretBasic };
         upstream.auth_method.unwrap_or(advertised)
     }
 }
 
-fn lists(values: &Option<Vec<String>>, wanted: &str) -> bool {
+fn list_contains(values: &Option<Vec<String>>, wanted: &str) -> bool {
     values.iter().flatten().any(|value| value == wanted)
 }

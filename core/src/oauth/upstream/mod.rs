@@ -71,7 +71,7 @@ impl UpstreamLogin {
         URL_SAFE_NO_PAD.encode(self.browser)
     }
 
-    fn verifier(&self) -> String {
+    fn pkce_verifier(&self) -> String {
         URL_SAFE_NO_PAD.encode(self.verifier)
     }
 
@@ -83,7 +83,7 @@ impl UpstreamLogin {
 
 /// The provider's response to a call. If the call was not made yet, the decision stops and asks for it.
 fn fetch<'a>(on: &Context<'a>, call: UpstreamRequest) -> Result<&'a str, EarlyExit<UpstreamFault>> {
-    match on.known.called(&call.address) {
+    match on.known.provider_response(&call.address) {
         // A parser may ignore a byte order mark (RFC 8259, section 8.1).
         Some((Some(text), _)) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
         Some((None, _)) => Err(UpstreamFault::Unreachable.into()),
@@ -100,7 +100,7 @@ fn parse_object(text: &str) -> Result<Map<String, Value>, UpstreamFault> {
     serde_json::from_str(text).map_err(|_| UpstreamFault::Untrue("the response is not a JSON object"))
 }
 
-fn provider<'a>(state: &'a View, name: &str) -> Result<&'a Upstream, UpstreamFault> {
+fn find_provider<'a>(state: &'a View, name: &str) -> Result<&'a Upstream, UpstreamFault> {
     state.upstreams().find(|upstream| upstream.name == name).ok_or(UpstreamFault::Unknown)
 }
 

@@ -43,7 +43,7 @@ struct Probe<'a> {
 
 impl<'a> Probe<'a> {
     fn run(&mut self) -> Result<Vec<String>, ProbeStep> {
-        let (metadata, finding) = match Metadata::configured(self.upstream) {
+        let (metadata, finding) = match Metadata::from_config(self.upstream) {
             Some(metadata) => (self.check_endpoints(metadata)?, "the provider's endpoints are reachable"),
             None => (self.check_discovery()?, "the discovery document and the signing keys are valid"),
         };
@@ -60,7 +60,7 @@ impl<'a> Probe<'a> {
         }
     }
 
-    fn document(&mut self, url: &str) -> Result<&'a str, ProbeStep> {
+    fn fetch_document(&mut self, url: &str) -> Result<&'a str, ProbeStep> {
         match self.send(UpstreamRequest::read(url))? {
             (200..300, body) => Ok(body),
             (status, _) => Err(unexpected_status(url, status)),
@@ -68,13 +68,13 @@ impl<'a> Probe<'a> {
     }
 
     fn check_discovery(&mut self) -> Result<Metadata, ProbeStep> {
-        let document = self.document(&Metadata::discovery_url(self.upstream))?;
+        let document = self.fetch_document(&Metadata::discovery_url(self.upstream))?;
         let metadata = Metadata::parse(self.upstream, document).map_err(|fault| match fault {
             UpstreamFault::Untrue(problem) => ProbeStep::Failed(problem.to_owned()),
             other => ProbeStep::Failed(other.to_string()),
         })?;
         let url = &metadata.jwks_uri;
-        match serde_json::from_str(self.document(url)?).is_ok_and(|keys| jose::has_usable_key(&keys)) {
+        match serde_json::from_str(self.fetch_document(url)?).is_ok_and(|keys| jose::has_usable_key(&keys)) {
             true => Ok(metadata),
             false => Err(ProbeStep::Failed(format!("the JWK Set at {url} contains no supported signing key"))),
         }

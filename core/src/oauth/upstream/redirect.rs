@@ -1,13 +1,13 @@
-//! The redirect to an upstream provider.
+//! Builds the redirect that starts a sign-in at an upstream provider.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use zeroize::Zeroizing;
 
-use super::{Metadata, UpstreamLogin, hash, provider, redirect_uri};
+use super::{Metadata, UpstreamLogin, find_provider, hash, redirect_uri};
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::login::{Session, UpstreamFault};
-use crate::oauth::authorize::{Reauthentication, challenge};
+use crate::oauth::authorize::{Reauthentication, pkce_challenge};
 use crate::oauth::sealed::{self, PayloadKind};
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::Activity;
@@ -50,19 +50,19 @@ impl Decision for StartUpstreamSignIn {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<UpstreamRedirect, UpstreamFault> {
-        Ok((self.redirect(on)?, Vec::new()))
+        Ok((self.build_redirect(on)?, Vec::new()))
     }
 }
 
 impl StartUpstreamSignIn {
-    fn redirect(&self, on: &Context<'_>) -> Result<UpstreamRedirect, EarlyExit<UpstreamFault>> {
-        let upstream = provider(on.state, &self.upstream)?;
+    fn build_redirect(&self, on: &Context<'_>) -> Result<UpstreamRedirect, EarlyExit<UpstreamFault>> {
+        let upstream = find_provider(on.state, &self.upstream)?;
         if self.ties.as_ref().is_some_and(|session| !session.may_change(on.state, on.now.wall)) {
             return Err(UpstreamFault::TooLate.into());
         }
         let fresh =
             Reauthentication::read(on, &self.request).map_err(|stop| stop.map(|()| UpstreamFault::Damaged))?;
-        let metadata = Metadata::of(on, upstream)?;
+        let metadata = Metadata::current(on, upstream)?;
         let cookie = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
         let flow = UpstreamLogin {
             upstream: upstream.name.clone(),
@@ -103,25 +103,25 @@ fn authorization_url(
         ("redirect_uri", redirect_uri(on.state, upstream)),
         ("state", state.to_owned()),
     ];
-    let scopes = metadata.scopes(upstream);
+    let scopes = metadata.scopes_to_request(upstream);
     query.extend((!scopes.is_empty()).then(|| ("scope", scopes.join(" "))));
     query.extend(upstream.uses_form_post.then(|| ("response_mode", "form_post".to_owned())));
     if !upstream.skips_pkce {
-        query.push(("code_challenge", challenge(&flow.verifier())));
+        query.push(("code_challenge", pkce_challenge(&flow.pkce_verifier())));
         query.push(("code_challenge_method", "S256".to_owned()));
     }
     if upstream.protocol == UpstreamProtocol::OpenId {
         query.push(("nonce", flow.nonce()));
         query.extend(fresh.max_age_s.map(|age_s| ("max_age", age_s.to_string())));
     }
-    let prompt = prompt(metadata, fresh);
+    let prompt = prompt_values(metadata, fresh);
     query.extend((!prompt.is_empty()).then(|| ("prompt", prompt.join(" "))));
     let query = serde_urlencoded::to_string(query).expect("pairs of strings make a query");
     uri::with_query(&metadata.authorization_endpoint, &query)
 }
 
 /// Returns the `prompt` values to send. An unsupported value falls back to `select_account`.
-fn prompt(metadata: &Metadata, fresh: &Reauthentication) -> Vec<&'static str> {
+fn prompt_values(metadata: &Metadata, fresh: &Reauthentication) -> Vec<&'static str> {
     let requested =
         fresh.prompt.iter().map(|&prompt| if metadata.supports_prompt(prompt) { prompt } else { "select_account" });
     let mut prompt: Vec<&str> = requested.filter(|prompt| metadata.supports_prompt(prompt)).collect();

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::values::Fields;
+use super::values::AuditFields;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
     Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo, CollectionValue,
@@ -14,13 +14,13 @@ use crate::state::{
 };
 
 /// The fields for the current name of a user and of a group.
-pub(super) const NAMES: [&str; 2] = ["username", "group_name"];
+pub(super) const NAME_FIELDS: [&str; 2] = ["username", "group_name"];
 
 /// Separates the parts of a cell's ID.
 const SEPARATOR: char = '\u{1f}';
 
 /// Indexes, status records, revocation marks, and parts of credentials whose main cell changes with them.
-const INTERNAL: &[Collection] = &[
+const INTERNAL_COLLECTIONS: &[Collection] = &[
     AliasOwner::COLLECTION,
     AppOrigin::COLLECTION,
     AppliedMark::COLLECTION,
@@ -45,7 +45,7 @@ const INTERNAL: &[Collection] = &[
 ];
 
 /// The original name of the user to whom a cell belongs.
-pub(super) fn user_of<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
+pub(super) fn owning_user<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
     let (id, value) = (&*cell.id, || view.value(cell.collection, &cell.id));
     let first_part = id.split(SEPARATOR).next()?;
     Some(match cell.collection {
@@ -59,132 +59,143 @@ pub(super) fn user_of<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
         AppDenial::COLLECTION => value()?.read::<AppDenial>()?.user.as_str(),
         UpstreamIdentity::COLLECTION => value()?.read::<UpstreamIdentity>()?.user.as_str(),
         ApiToken::COLLECTION | status::API_TOKENS => view.get::<ApiToken>(id)?.owner.user.as_str(),
-        other => matches!(CollectionInfo::of(other)?.guard, Guard::Account).then_some(id)?,
+        other => matches!(CollectionInfo::lookup(other)?.guard, Guard::Account).then_some(id)?,
     })
 }
 
 /// The fields of a cell in this state. `None` if it has none.
-pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
+pub(super) fn describe_cell(view: &View, cell: &CellId) -> Option<AuditFields> {
     let id = &*cell.id;
-    let flag = |object, name| Fields::new(object, id).public(name, json!(view.is_denied(cell.collection, id)));
+    let flag =
+        |object, name| AuditFields::new(object, id).with_public(name, json!(view.is_denied(cell.collection, id)));
     // These have a value even without a cell, or take it from several concurrent ones.
     Some(match cell.collection {
-        internal if INTERNAL.contains(&internal) => return None,
+        internal if INTERNAL_COLLECTIONS.contains(&internal) => return None,
         status::USERS => view.user(id).map(|_| flag(Profile::NAME, "disabled"))?,
         status::API_TOKENS => view.get::<ApiToken>(id).map(|_| flag(ApiToken::NAME, "revoked"))?,
         status::INVITATIONS => flag(UserInvitation::NAME, "revoked"),
         status::KEYS => flag("signing_keys", "revoked"),
         status::SAML_CERTIFICATES => flag(SamlCertificate::NAME, "compromised"),
-        ClusterPolicies::COLLECTION => Fields::new(ClusterPolicies::NAME, "").all(json!(view.cluster_policies())),
-        RoleGroups::COLLECTION => Fields::new(RoleGroups::NAME, "")
-            .all(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
-        StoredSection::COLLECTION if id == GeneralSection::Audit.name() => Fields::new(StoredSection::NAME, id)
-            .public("retention_days", json!(view.audit_retention().as_secs() / 86_400)),
-        Profile::COLLECTION => Fields::new(Profile::NAME, id).all(json!(view.user(id)?.profile)),
-        Sub::COLLECTION => Fields::new(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
-        OffboardingSchedule::COLLECTION => {
-            Fields::new(Profile::NAME, id).public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds()))
+        ClusterPolicies::COLLECTION => {
+            AuditFields::new(ClusterPolicies::NAME, "").with_all_public(json!(view.cluster_policies()))
         }
+        RoleGroups::COLLECTION => AuditFields::new(RoleGroups::NAME, "")
+            .with_all_public(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
+        StoredSection::COLLECTION if id == GeneralSection::Audit.name() => AuditFields::new(StoredSection::NAME, id)
+            .with_public("retention_days", json!(view.audit_retention().as_secs() / 86_400)),
+        Profile::COLLECTION => AuditFields::new(Profile::NAME, id).with_all_public(json!(view.user(id)?.profile)),
+        Sub::COLLECTION => {
+            AuditFields::new(Profile::NAME, id).with_public("sub", json!(view.get::<Sub>(id)?.to_string()))
+        }
+        OffboardingSchedule::COLLECTION => AuditFields::new(Profile::NAME, id)
+            .with_public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds())),
         Alias::COLLECTION => current_name(view, id)?,
         collection => {
             let value = view.value(collection, id)?;
             let listed = user_fields(view, cell, value)
                 .or_else(|| app_fields(cell, value))
                 .or_else(|| cluster_fields(cell, value));
-            listed.unwrap_or_else(|| Fields::new(collection.name(), id).secret("value", value.raw()))
+            listed.unwrap_or_else(|| AuditFields::new(collection.name(), id).with_secret("value", value.raw()))
         }
     })
 }
 
-fn current_name(view: &View, alias: &str) -> Option<Fields> {
+fn current_name(view: &View, alias: &str) -> Option<AuditFields> {
     if let Some((key, _)) = Namespace::Users.parse(alias) {
-        return view.user(key).map(|_| Fields::new(Profile::NAME, key).public(NAMES[0], json!(view.user_name(key))));
+        return view
+            .user(key)
+            .map(|_| AuditFields::new(Profile::NAME, key).with_public(NAME_FIELDS[0], json!(view.user_name(key))));
     }
     let (key, _) = Namespace::Groups.parse(alias)?;
-    view.get::<Group>(key).map(|_| Fields::new(Group::NAME, key).public(NAMES[1], json!(view.group_name(key))))
+    view.get::<Group>(key)
+        .map(|_| AuditFields::new(Group::NAME, key).with_public(NAME_FIELDS[1], json!(view.group_name(key))))
 }
 
-fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<Fields> {
-    let user = Fields::new(Profile::NAME, user_of(view, cell)?);
+fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields> {
+    let user = AuditFields::new(Profile::NAME, owning_user(view, cell)?);
     let second_part = cell.id.split_once(SEPARATOR).map(|(_, part)| part);
     Some(match cell.collection {
         Credential::COLLECTION if value.read::<Credential>()?.is_in_directory() => user,
-        Credential::COLLECTION => user.secret("password", value.raw()),
-        Authenticator::COLLECTION => user.secret("authenticator", value.raw()),
-        RecoveryCodes::COLLECTION => user.secret("recovery_codes", value.raw()),
-        Membership::COLLECTION => user.public("group", json!(second_part)),
-        Consent::COLLECTION => user.public("consent", json!(second_part)),
-        AppDenial::COLLECTION => user.public("blocked_app", json!(second_part)),
-        AppPassword::COLLECTION => user.public("app_password", json!(value.read::<AppPassword>()?.name)),
-        EmailChange::COLLECTION => user.public("pending_email", json!(value.read::<EmailChange>()?.address)),
+        Credential::COLLECTION => user.with_secret("password", value.raw()),
+        Authenticator::COLLECTION => user.with_secret("authenticator", value.raw()),
+        RecoveryCodes::COLLECTION => user.with_secret("recovery_codes", value.raw()),
+        Membership::COLLECTION => user.with_public("group", json!(second_part)),
+        Consent::COLLECTION => user.with_public("consent", json!(second_part)),
+        AppDenial::COLLECTION => user.with_public("blocked_app", json!(second_part)),
+        AppPassword::COLLECTION => user.with_public("app_password", json!(value.read::<AppPassword>()?.name)),
+        EmailChange::COLLECTION => user.with_public("pending_email", json!(value.read::<EmailChange>()?.address)),
         // Passkeys and linked accounts have several cells. Only the one that lists them for their user is recorded.
         Passkey::COLLECTION | UpstreamIdentity::COLLECTION if cell.id.find(SEPARATOR).is_none_or(|at| at == 0) => {
             user
         }
-        Passkey::COLLECTION => user.public("passkey", json!(value.read::<Passkey>()?.name)),
+        Passkey::COLLECTION => user.with_public("passkey", json!(value.read::<Passkey>()?.name)),
         UpstreamIdentity::COLLECTION => {
             let account = value.read::<UpstreamIdentity>()?;
-            user.public("linked_account", json!(format!("{} ({})", account.name, account.issuer).trim_start()))
+            user.with_public("linked_account", json!(format!("{} ({})", account.name, account.issuer).trim_start()))
         }
         FormerSubjects::COLLECTION => {
             let former = value.read::<FormerSubjects>()?;
-            user.all(json!({ "former_sub": former.public, "former_subs": former.by_app }))
+            user.with_all_public(json!({ "former_sub": former.public, "former_subs": former.by_app }))
         }
         _ => return None,
     })
 }
 
-fn app_fields(cell: &CellId, value: &Value) -> Option<Fields> {
-    let app = Fields::new(Client::NAME, &cell.id);
+fn app_fields(cell: &CellId, value: &Value) -> Option<AuditFields> {
+    let app = AuditFields::new(Client::NAME, &cell.id);
     Some(match cell.collection {
-        Client::COLLECTION => app.all(json!(value.read::<Client>()?)),
-        AppRule::COLLECTION => app.all(json!(value.read::<AppRule>()?)),
-        ClientSecret::COLLECTION => app.secret("client_secret", value.raw()),
-        AppLogo::COLLECTION => app.secret("logo", value.raw()),
+        Client::COLLECTION => app.with_all_public(json!(value.read::<Client>()?)),
+        AppRule::COLLECTION => app.with_all_public(json!(value.read::<AppRule>()?)),
+        ClientSecret::COLLECTION => app.with_secret("client_secret", value.raw()),
+        AppLogo::COLLECTION => app.with_secret("logo", value.raw()),
         AppCertificates::COLLECTION => {
             let ids = value.read::<AppCertificates>()?;
-            app.all(json!({ "signing_certificate": ids.signing, "published_certificate": ids.published }))
+            app.with_all_public(json!({ "signing_certificate": ids.signing, "published_certificate": ids.published }))
         }
         _ => return None,
     })
 }
 
-fn cluster_fields(cell: &CellId, value: &Value) -> Option<Fields> {
-    let object = Fields::new(cell.collection.name(), &cell.id);
+fn cluster_fields(cell: &CellId, value: &Value) -> Option<AuditFields> {
+    let object = AuditFields::new(cell.collection.name(), &cell.id);
     Some(match cell.collection {
         // A group without fields would otherwise leave no trace in the entry of an import.
-        Group::COLLECTION => object.public("name", json!(&*cell.id)).all(json!(value.read::<Group>()?)),
+        Group::COLLECTION => {
+            object.with_public("name", json!(&*cell.id)).with_all_public(json!(value.read::<Group>()?))
+        }
         ApiToken::COLLECTION => {
             let ApiToken { name, role, grants, owner, expires, .. } = value.read::<ApiToken>()?;
             let grants = Vec::from_iter(grants.iter().map(|grant| grant.name()));
-            let object =
-                object.all(json!({ "name": name, "role": role.name(), "grants": grants, "owner": owner.user }));
-            object.public("expires", json!(expires.seconds()))
+            let object = object
+                .with_all_public(json!({ "name": name, "role": role.name(), "grants": grants, "owner": owner.user }));
+            object.with_public("expires", json!(expires.seconds()))
         }
         UserInvitation::COLLECTION => {
             let UserInvitation { description, groups, max_uses, expires, .. } = value.read::<UserInvitation>()?;
             let groups = Vec::from_iter(groups.keys());
-            let object = object.all(json!({ "description": description, "groups": groups, "max_uses": max_uses }));
-            object.public("expires", json!(expires.seconds()))
+            let object =
+                object.with_all_public(json!({ "description": description, "groups": groups, "max_uses": max_uses }));
+            object.with_public("expires", json!(expires.seconds()))
         }
         SamlCertificate::COLLECTION => {
-            object.public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
+            object.with_public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
         }
         StoredSection::COLLECTION => section_fields(object, value.read()?),
         SiteLogo::COLLECTION => {
             let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
-            Fields::new(StoredSection::NAME, SiteLogo::ID).secret(field, value.raw())
+            AuditFields::new(StoredSection::NAME, SiteLogo::ID).with_secret(field, value.raw())
         }
         Ownership::COLLECTION => {
             let (kind, key, configuration) = Ownership::parse(&cell.id)?;
-            Fields::new(collection_of(kind), key).public("managed_by", json!(configuration))
+            AuditFields::new(collection_name(kind), key).with_public("managed_by", json!(configuration))
         }
         // The admin API returns the members of a plain collection in full.
-        other => object.all((CollectionInfo::of(other).filter(|kind| !kind.is_secret)?.plain?.render)(value)),
+        other => object
+            .with_all_public((CollectionInfo::lookup(other).filter(|kind| !kind.is_secret)?.plain?.render)(value)),
     })
 }
 
-fn collection_of(kind: ObjectKind) -> &'static str {
+fn collection_name(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::Scope => Scope::NAME,
         ObjectKind::Group => Group::NAME,
@@ -194,7 +205,7 @@ fn collection_of(kind: ObjectKind) -> &'static str {
     }
 }
 
-fn section_fields(object: Fields, section: &StoredSection) -> Fields {
+fn section_fields(object: AuditFields, section: &StoredSection) -> AuditFields {
     if section.is_removed {
         return object;
     }
@@ -204,6 +215,6 @@ fn section_fields(object: Fields, section: &StoredSection) -> Fields {
         SettingValue::Number(number) => (key.clone(), json!(number)),
         SettingValue::List(items) => (key.clone(), json!(items)),
     });
-    let object = object.all(Json::Object(values.collect()));
-    section.settings.secrets.iter().fold(object, |object, (key, secret)| object.secret(key, secret.as_bytes()))
+    let object = object.with_all_public(Json::Object(values.collect()));
+    section.settings.secrets.iter().fold(object, |object, (key, secret)| object.with_secret(key, secret.as_bytes()))
 }

@@ -8,10 +8,10 @@ mod values;
 
 use std::collections::BTreeSet;
 
-use self::split::Splitter;
+use self::split::EntrySplitter;
 use super::Replica;
 use super::implicit_audit::{UserSync, cell_name};
-use super::requests::OpenQuestion;
+use super::requests::UndecidedRequest;
 use crate::request::{Actor, Change};
 use crate::state::{Capability, CellId, EntryKind, SessionClients, View};
 use crate::time::Wall;
@@ -30,7 +30,7 @@ pub(super) struct AuditDraft {
 
 impl Replica {
     /// Begins the entry for a request.
-    pub(super) fn draft_audit(&self, pending: &OpenQuestion, changes: &[Change]) -> AuditDraft {
+    pub(super) fn draft_audit(&self, pending: &UndecidedRequest, changes: &[Change]) -> AuditDraft {
         let (before, question) = (self.journal.head(), &pending.question);
         let (mut action, mut cells) = (question.name(), changes.iter().filter_map(Change::cell).peekable());
         let mut entry = AuditEntry {
@@ -54,24 +54,24 @@ impl Replica {
         {
             entry.add_user(before, &user);
         }
-        let draft = self.draft(action, entry, changes);
+        let draft = self.build_audit_draft(action, entry, changes);
         if question.is_routine() { AuditDraft { before: None, ..draft } } else { draft }
     }
 
     /// Begins the entry for something that the operator causes without a request.
     pub(super) fn draft_operator_audit(&self, action: &'static str, changes: &[Change]) -> AuditDraft {
         let entry = AuditEntry { actor: Actor::Operator.to_string(), action: action.into(), ..AuditEntry::default() };
-        self.draft(action, entry, changes)
+        self.build_audit_draft(action, entry, changes)
     }
 
-    fn draft(&self, action: &'static str, entry: AuditEntry, changes: &[Change]) -> AuditDraft {
+    fn build_audit_draft(&self, action: &'static str, entry: AuditEntry, changes: &[Change]) -> AuditDraft {
         let (state, mut seen) = (self.journal.head(), BTreeSet::new());
         let cells =
             Vec::from_iter(changes.iter().filter_map(Change::cell).filter(|cell| seen.insert(*cell)).cloned());
         let is_replicated = !changes.is_empty()
             && !routine::is_routine(state, &entry, &cells)
             && state.supports(Capability::AUDIT_LOG);
-        let (before, earliest) = (is_replicated.then(|| Box::new(state.clone())), self.clock.last().wall());
+        let (before, earliest) = (is_replicated.then(|| Box::new(state.clone())), self.clock.last_timestamp().wall());
         AuditDraft { action, entry, cells, before, earliest: earliest.max(self.clock.wall()) }
     }
 
@@ -79,28 +79,34 @@ impl Replica {
     pub(super) fn commit_audit(&mut self, draft: AuditDraft, wrote_cells: bool) {
         let (AuditDraft { mut entry, cells, before, earliest, .. }, after) = (draft, self.journal.head());
         let Some(before) = before else {
-            cells.iter().filter_map(|cell| fields::user_of(after, cell)).for_each(|user| entry.add_user(after, user));
+            cells
+                .iter()
+                .filter_map(|cell| fields::owning_user(after, cell))
+                .for_each(|user| entry.add_user(after, user));
             return self.journal.append_audit(&entry, self.clock.wall());
         };
         let own = after.identity.node;
         entry.origin = Some(own.to_string());
         entry.origin_name = Some(after.identity.name.to_string());
-        let (mut splitter, mut previous) = (Splitter::new(entry, [&*before, after]), None);
+        let (mut splitter, mut previous) = (EntrySplitter::new(entry, [&*before, after]), None);
         for cell in &cells {
-            let users = Vec::from_iter([&*before, after].into_iter().filter_map(|view| fields::user_of(view, cell)));
-            for change in values::compare(fields::describe(&before, cell), fields::describe(after, cell)) {
+            let users =
+                Vec::from_iter([&*before, after].into_iter().filter_map(|view| fields::owning_user(view, cell)));
+            for change in
+                values::diff_fields(fields::describe_cell(&before, cell), fields::describe_cell(after, cell))
+            {
                 // The current name is derived from all aliases, so each of their cells reports the same rename.
-                if !fields::NAMES.contains(&&*change.field)
+                if !fields::NAME_FIELDS.contains(&&*change.field)
                     || previous.replace(change.clone()).as_ref() != Some(&change)
                 {
-                    splitter.add(&users, Some(change));
+                    splitter.add_change(&users, Some(change));
                 }
             }
-            splitter.add(&users, None);
+            splitter.add_change(&users, None);
         }
         // Peers match their own lines about the cells by time. A very large change spans several milliseconds.
         let now = self.clock.wall();
-        let (first, last) = if wrote_cells { (earliest, self.clock.last().wall()) } else { (now, now) };
+        let (first, last) = if wrote_cells { (earliest, self.clock.last_timestamp().wall()) } else { (now, now) };
         let parts = splitter.finish();
         for (remaining, mut part) in (0..parts.len() as u64).rev().zip(parts) {
             let at = Wall(last.0.saturating_sub(remaining).max(first.0));

@@ -9,7 +9,7 @@ use crate::state::{
 use crate::wire::audit::AuditEntry;
 
 /// The steps of sign-ins and token flows that can write.
-const ACTIONS: &[&str] = &[
+const ROUTINE_ACTIONS: &[&str] = &[
     "token",
     "allow_app",
     "answer_device",
@@ -38,7 +38,7 @@ const ACTIONS: &[&str] = &[
 
 /// What those steps write as a matter of course. A step that writes anything else, such as a membership from a
 /// directory, is not routine.
-const COLLECTIONS: &[Collection] = &[
+const ROUTINE_COLLECTIONS: &[Collection] = &[
     Consent::COLLECTION,
     Exposure::COLLECTION,
     ImportedPassword::COLLECTION,
@@ -55,8 +55,8 @@ pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> 
         "end_session" => entry.subject.is_empty() && entry.details.is_empty(),
         "register" | "manage_registration" => !matches!(state.config.registration, Registration::Token),
         action => {
-            let is_routine =
-                ACTIONS.contains(&action) && cells.iter().all(|cell| COLLECTIONS.contains(&cell.collection));
+            let is_routine = ROUTINE_ACTIONS.contains(&action)
+                && cells.iter().all(|cell| ROUTINE_COLLECTIONS.contains(&cell.collection));
             mutate!(SyncedUserAuditedLocally, is_routine, { is_routine || entry.actor.starts_with("anonymous") })
         }
     }

@@ -4,18 +4,18 @@ use std::mem::{replace, take};
 
 use serde_json::{Value as Json, json};
 
-use super::values::{bounded, json_bytes};
+use super::values::{json_bytes, truncate_value};
 use crate::state::View;
-use crate::wire::audit::{AuditEntry, FieldChange, MAX_ENTRY_BYTES, shorten};
+use crate::wire::audit::{AuditEntry, FieldChange, MAX_ENTRY_BYTES, truncate_text};
 
 /// Room for the names of the lists, the entry's ID and position, and the fields that peers add to their copies.
 const RESERVED_BYTES: usize = 512;
 
 /// The detail that lists the users of an import. Each name goes into the part that has the changes of its user.
-const USERS: &str = "users";
+const USERS_DETAIL: &str = "users";
 
 /// Fills entries up to [`MAX_ENTRY_BYTES`].
-pub(super) struct Splitter<'a> {
+pub(super) struct EntrySplitter<'a> {
     /// The states before and after the change.
     views: [&'a View; 2],
     /// The fields that every part repeats.
@@ -28,19 +28,19 @@ pub(super) struct Splitter<'a> {
     users: Vec<&'a str>,
     /// The changes of those cells, which are not in an entry yet.
     pending: Vec<FieldChange>,
-    /// The items of the detail [`USERS`].
+    /// The items of the detail [`USERS_DETAIL`].
     listed: Vec<Json>,
 }
 
-impl<'a> Splitter<'a> {
-    pub(super) fn new(mut header: AuditEntry, views: [&'a View; 2]) -> Splitter<'a> {
+impl<'a> EntrySplitter<'a> {
+    pub(super) fn new(mut header: AuditEntry, views: [&'a View; 2]) -> EntrySplitter<'a> {
         let (entries, details, new) = (take(&mut header.entries), take(&mut header.details), take(&mut header.new));
-        header.subject = shorten(header.subject);
+        header.subject = truncate_text(header.subject);
         let (current, bytes) = (AuditEntry { new, ..header.clone() }, json_bytes(&header));
         let (full, users, pending, listed) = Default::default();
-        let mut splitter = Splitter { views, header, full, current, bytes, users, pending, listed };
+        let mut splitter = EntrySplitter { views, header, full, current, bytes, users, pending, listed };
         for name in entries {
-            splitter.with_room(json_bytes(&name)).entries.push(name);
+            splitter.entry_with_capacity(json_bytes(&name)).entries.push(name);
         }
         details.into_iter().for_each(|(key, value)| splitter.add_detail(key, value));
         splitter
@@ -48,21 +48,21 @@ impl<'a> Splitter<'a> {
 
     fn add_detail(&mut self, key: String, value: Json) {
         match value {
-            Json::Array(items) if !items.is_empty() && key == USERS => self.listed = items,
+            Json::Array(items) if !items.is_empty() && key == USERS_DETAIL => self.listed = items,
             Json::Array(items) if !items.is_empty() => {
-                for item in items.into_iter().map(bounded) {
-                    append_detail(self.with_room(json_bytes(&(&key, &item))), &key, item);
+                for item in items.into_iter().map(truncate_value) {
+                    append_detail(self.entry_with_capacity(json_bytes(&(&key, &item))), &key, item);
                 }
             }
             value => {
-                let value = bounded(value);
-                self.with_room(json_bytes(&(&key, &value))).details.insert(key, value);
+                let value = truncate_value(value);
+                self.entry_with_capacity(json_bytes(&(&key, &value))).details.insert(key, value);
             }
         }
     }
 
     /// Adds a change and the users whom it affects to the same entry.
-    pub(super) fn add(&mut self, users: &[&'a str], change: Option<FieldChange>) {
+    pub(super) fn add_change(&mut self, users: &[&'a str], change: Option<FieldChange>) {
         if !users.iter().all(|user| self.users.contains(user)) || users.is_empty() && change.is_some() {
             self.flush();
             self.users = users.to_vec();
@@ -83,7 +83,7 @@ impl<'a> Splitter<'a> {
             false => changes.into_iter().map(|change| vec![change]).collect(),
         };
         for group in groups {
-            let entry = self.with_room(names_bytes + json_bytes(&group));
+            let entry = self.entry_with_capacity(names_bytes + json_bytes(&group));
             entry.changes.extend(group);
             for (list, mut items) in [(&mut entry.subs, named.subs.clone()), (&mut entry.users, named.users.clone())]
             {
@@ -93,13 +93,13 @@ impl<'a> Splitter<'a> {
         }
     }
 
-    fn has_room(&self, bytes: usize) -> bool {
+    fn has_capacity(&self, bytes: usize) -> bool {
         self.bytes + bytes + RESERVED_BYTES < MAX_ENTRY_BYTES
     }
 
     /// The entry that has room for an item of this size, and a comma.
-    fn with_room(&mut self, bytes: usize) -> &mut AuditEntry {
-        if !self.has_room(bytes) {
+    fn entry_with_capacity(&mut self, bytes: usize) -> &mut AuditEntry {
+        if !self.has_capacity(bytes) {
             self.full.push(replace(&mut self.current, self.header.clone()));
             self.bytes = json_bytes(&self.header);
         }
@@ -109,12 +109,12 @@ impl<'a> Splitter<'a> {
 
     pub(super) fn finish(mut self) -> Vec<AuditEntry> {
         self.flush();
-        for name in take(&mut self.listed).into_iter().map(bounded) {
+        for name in take(&mut self.listed).into_iter().map(truncate_value) {
             let has_user = |part: &&mut AuditEntry| part.users.iter().any(|user| name == user.as_str());
             let part = self.full.iter_mut().chain([&mut self.current]).find(has_user);
             match part {
-                Some(part) => append_detail(part, USERS, name),
-                None => append_detail(self.with_room(json_bytes(&name)), USERS, name),
+                Some(part) => append_detail(part, USERS_DETAIL, name),
+                None => append_detail(self.entry_with_capacity(json_bytes(&name)), USERS_DETAIL, name),
             }
         }
         let (count, mut parts) = (self.full.len() + 1, self.full);

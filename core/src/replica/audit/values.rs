@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use crate::wire::audit::{FieldChange, REDACTED, shorten};
+use crate::wire::audit::{FieldChange, REDACTED, truncate_text};
 
 /// The largest value that is recorded in full, as JSON.
 const MAX_VALUE_BYTES: usize = 4 << 10;
 
 /// The fields that one cell contributes to an object.
-pub(super) struct Fields {
+pub(super) struct AuditFields {
     object: String,
     values: BTreeMap<String, FieldValue>,
 }
@@ -23,22 +23,22 @@ enum FieldValue {
     Secret(blake3::Hash),
 }
 
-impl Fields {
-    pub(super) fn new(collection: &str, id: &str) -> Fields {
+impl AuditFields {
+    pub(super) fn new(collection: &str, id: &str) -> AuditFields {
         let object = if id.is_empty() { collection.to_owned() } else { format!("{collection}/{id}") };
-        Fields { object: object.replace(char::is_control, " in "), values: BTreeMap::new() }
+        AuditFields { object: object.replace(char::is_control, " in "), values: BTreeMap::new() }
     }
 
     /// Adds a field that readers of the audit log may see. The members of an object become separate fields.
-    pub(super) fn public(mut self, name: &str, value: Json) -> Fields {
+    pub(super) fn with_public(mut self, name: &str, value: Json) -> AuditFields {
         match value {
             Json::Null => self,
             // Administrators can put keys and images into otherwise public objects.
             value if name == "jwks" || value.as_str().is_some_and(|text| is_image(name, text)) => {
-                self.secret(name, value.to_string().as_bytes())
+                self.with_secret(name, value.to_string().as_bytes())
             }
             Json::Object(members) => members.into_iter().fold(self, |fields, (key, value)| {
-                fields.public(&if name.is_empty() { key } else { format!("{name}.{key}") }, value)
+                fields.with_public(&if name.is_empty() { key } else { format!("{name}.{key}") }, value)
             }),
             value => {
                 self.values.insert(name.to_owned(), FieldValue::Public(value));
@@ -48,12 +48,12 @@ impl Fields {
     }
 
     /// Adds all members of an object as public fields.
-    pub(super) fn all(self, object: Json) -> Fields {
-        self.public("", object)
+    pub(super) fn with_all_public(self, object: Json) -> AuditFields {
+        self.with_public("", object)
     }
 
     /// Adds a field of which the audit log shows only that it changed.
-    pub(super) fn secret(mut self, name: &str, value: &[u8]) -> Fields {
+    pub(super) fn with_secret(mut self, name: &str, value: &[u8]) -> AuditFields {
         self.values.insert(name.to_owned(), FieldValue::Secret(blake3::hash(value)));
         self
     }
@@ -66,7 +66,7 @@ fn is_image(field: &str, text: &str) -> bool {
 }
 
 /// The fields that differ.
-pub(super) fn compare(old: Option<Fields>, new: Option<Fields>) -> Vec<FieldChange> {
+pub(super) fn diff_fields(old: Option<AuditFields>, new: Option<AuditFields>) -> Vec<FieldChange> {
     let Some(object) = new.as_ref().or(old.as_ref()).map(|fields| fields.object.clone()) else { return Vec::new() };
     let [old, new] = [old, new].map(|fields| fields.map(|fields| fields.values).unwrap_or_default());
     let names = BTreeSet::from_iter(old.keys().chain(new.keys()));
@@ -76,8 +76,8 @@ pub(super) fn compare(old: Option<Fields>, new: Option<Fields>) -> Vec<FieldChan
             Some(FieldValue::Public(value)) => value.clone(),
             Some(FieldValue::Secret(_)) => json!(REDACTED),
         });
-        let [old, new] = without_common_items(old, new).map(bounded);
-        FieldChange { object: object.clone(), field: shorten(name.clone()), old, new }
+        let [old, new] = without_common_items(old, new).map(truncate_value);
+        FieldChange { object: object.clone(), field: truncate_text(name.clone()), old, new }
     };
     names.into_iter().filter(|name| old.get(*name) != new.get(*name)).map(change).collect()
 }
@@ -93,9 +93,9 @@ fn without_common_items(old: Json, new: Json) -> [Json; 2] {
 }
 
 /// The value, or the beginning of its text if it is too large.
-pub(super) fn bounded(value: Json) -> Json {
+pub(super) fn truncate_value(value: Json) -> Json {
     match json_bytes(&value) > MAX_VALUE_BYTES {
-        true => shorten(value.as_str().map_or_else(|| value.to_string(), str::to_owned)).into(),
+        true => truncate_text(value.as_str().map_or_else(|| value.to_string(), str::to_owned)).into(),
         false => value,
     }
 }

@@ -7,15 +7,15 @@ use crate::time::{Now, Tick, Wall};
 
 /// The time that passed on the wall clock but not on the monotonic clock. A correction of the wall clock therefore
 /// also corrects the absence.
-pub struct Absence {
+pub struct Downtime {
     /// `None` if the database does not record when the node last ran.
     since: Option<Now>,
 }
 
-impl Absence {
+impl Downtime {
     /// The absence of a node that last ran at `active_at`.
-    pub fn at_boot(active_at: Option<Wall>, tick: Tick) -> Absence {
-        Absence { since: active_at.map(|wall| Now { wall, tick }) }
+    pub fn at_boot(active_at: Option<Wall>, tick: Tick) -> Downtime {
+        Downtime { since: active_at.map(|wall| Now { wall, tick }) }
     }
 
     /// When the absence began.
@@ -24,7 +24,7 @@ impl Absence {
     }
 
     /// Its length, if that is known.
-    pub fn length(&self, now: Now) -> Option<Duration> {
+    pub fn duration(&self, now: Now) -> Option<Duration> {
         self.since.map(|since| now.gain_since(since))
     }
 

@@ -8,7 +8,7 @@ use crate::crdt::{Hlc, HybridClock};
 use crate::gossip::{ClockVote, Gossip, Peer};
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::{Now, Tick, Wall};
-use crate::wire::row::Meta;
+use crate::wire::row::MetaRow;
 
 /// The clocks of this node.
 pub struct Clock {
@@ -55,7 +55,7 @@ pub struct ClockDoubts {
 }
 
 /// How far the clock was set since it was last trusted. At most one of the fields is not zero.
-pub struct Correction {
+pub struct ClockCorrection {
     pub forward: Duration,
     pub back: Duration,
 }
@@ -71,7 +71,7 @@ struct ClockTally {
 }
 
 impl ClockTally {
-    fn count(gossip: &Gossip, max_drift: Duration) -> ClockTally {
+    fn count_votes(gossip: &Gossip, max_drift: Duration) -> ClockTally {
         let votes = || gossip.peers.values().filter_map(Peer::clock_vote);
         let largest_group = |counts: fn(&ClockVote) -> bool| {
             let group = |lowest: ClockVote| {
@@ -90,7 +90,7 @@ impl ClockTally {
 
 impl Clock {
     /// The clocks of an incarnation that begins. `stamped` is the latest timestamp of this node's own ops.
-    pub fn new(now: Now, stamped: Hlc, meta: &Meta) -> Clock {
+    pub fn new(now: Now, stamped: Hlc, meta: &MetaRow) -> Clock {
         Clock {
             now,
             started_at: now.tick,
@@ -164,7 +164,7 @@ impl Clock {
     }
 
     /// The greatest timestamp issued or observed.
-    pub fn last(&self) -> Hlc {
+    pub fn last_timestamp(&self) -> Hlc {
         self.hybrid.last()
     }
 
@@ -173,7 +173,7 @@ impl Clock {
         self.hybrid = HybridClock::new(stamp);
     }
 
-    /// Accepts the clock as right, because the operator says so.
+    /// Accepts the clock as correct, at the operator's request.
     pub fn accept(&mut self) {
         self.was_set_back |= self.doubts.behind;
         (self.doubts, self.allows_writes, self.is_proven, self.is_accepted) =
@@ -187,9 +187,9 @@ impl Clock {
     }
 
     /// Updates the doubts about the clock, except for [`ClockDoubts::deleted_early`].
-    pub fn review(&mut self, gossip: &Gossip, max_drift: Duration) {
+    pub fn update_doubts(&mut self, gossip: &Gossip, max_drift: Duration) {
         self.allows_writes = self.allows_writes(gossip);
-        let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count(gossip, max_drift), self.now);
+        let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count_votes(gossip, max_drift), self.now);
         let has_majority = members > 1 && is_confirmed(gossip);
         if tally.opposing > 0 {
             self.undisputed_since = now.tick;
@@ -216,16 +216,16 @@ impl Clock {
     }
 
     /// Sets [`ClockDoubts::deleted_early`].
-    pub fn note_deleted_early(&mut self, deleted_early: bool) {
+    pub fn set_deleted_early(&mut self, deleted_early: bool) {
         self.doubts.deleted_early = deleted_early;
     }
 
     /// Returns how far the clock was set while it was in doubt, once. Call this only when no doubt is left.
-    pub fn take_correction(&mut self) -> Correction {
+    pub fn take_correction(&mut self) -> ClockCorrection {
         let former = std::mem::replace(&mut self.trusted, self.now);
         let may_have_been_slow = std::mem::replace(&mut self.may_have_been_slow, true);
         let forward = if may_have_been_slow { self.now.gain_since(former) } else { Duration::ZERO };
-        Correction { forward, back: former.wall.since(self.now.wall) }
+        ClockCorrection { forward, back: former.wall.since(self.now.wall) }
     }
 
     /// The last time at which the clock was not in doubt.
@@ -239,7 +239,7 @@ impl Clock {
     }
 
     /// Returns true if this node continues although as many members disagree with its clock as agree.
-    pub fn is_tied(&self) -> bool {
+    pub fn is_vote_tied(&self) -> bool {
         self.is_tied
     }
 

@@ -1,4 +1,5 @@
-//! Claims that this node has forwarded to the issuer of a code, each with the token request that waits for the answer.
+//! Tracks the attempts to redeem an authorization code (claims) that this node has forwarded to the code's issuing
+//! node, each with the token request that waits for the response.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +7,12 @@ use crate::config::{CLAIM_TIMEOUT, MAX_FORWARDED_CLAIMS};
 use crate::crdt::NodeId;
 use crate::gossip::ExchangeId;
 use crate::replica::CallId;
-use crate::replica::requests::OpenQuestion;
+use crate::replica::requests::UndecidedRequest;
 use crate::state::CodeClaim;
 use crate::time::Tick;
 
 /// How often a claim is sent. The second attempt starts when the first fails or half of the time has passed.
-const ATTEMPTS: u8 = 2;
+const MAX_ATTEMPTS: u8 = 2;
 
 /// All unanswered claims, by the call that waits for each.
 #[derive(Default)]
@@ -20,7 +21,7 @@ pub struct ForwardedClaims(BTreeMap<CallId, ForwardedClaim>);
 /// A claim that waits for the issuing node's answer.
 pub struct ForwardedClaim {
     /// The token request.
-    pub asked: OpenQuestion,
+    pub asked: UndecidedRequest,
     /// The issuing node.
     pub arbiter: NodeId,
     /// The code and the redemption.
@@ -40,7 +41,7 @@ impl ForwardedClaims {
     }
 
     /// Adds a claim, whose first attempt is due at once.
-    pub fn insert(&mut self, call: CallId, pending: OpenQuestion, arbiter: NodeId, claim: CodeClaim, now: Tick) {
+    pub fn insert(&mut self, call: CallId, pending: UndecidedRequest, arbiter: NodeId, claim: CodeClaim, now: Tick) {
         let (exchanges, until) = (Vec::new(), now.after(CLAIM_TIMEOUT));
         self.0
             .insert(call, ForwardedClaim { asked: pending, arbiter, claim, exchanges, attempts: 0, due: now, until });
@@ -57,27 +58,28 @@ impl ForwardedClaims {
     }
 
     /// The calls whose claim has to be sent or given up now.
-    pub fn due(&self, now: Tick) -> Vec<CallId> {
+    pub fn due_calls(&self, now: Tick) -> Vec<CallId> {
         self.0.iter().filter(|(_, forwarded)| forwarded.due <= now).map(|(call, _)| *call).collect()
     }
 
     /// Starts an attempt under this exchange ID. Returns what to send to which node, or `None` if no attempt is left.
-    pub fn attempt(&mut self, call: CallId, exchange: ExchangeId, now: Tick) -> Option<(NodeId, CodeClaim)> {
-        let forwarded = self.0.get_mut(&call).filter(|one| one.attempts < ATTEMPTS && now < one.until)?;
+    pub fn start_attempt(&mut self, call: CallId, exchange: ExchangeId, now: Tick) -> Option<(NodeId, CodeClaim)> {
+        let forwarded = self.0.get_mut(&call).filter(|one| one.attempts < MAX_ATTEMPTS && now < one.until)?;
         forwarded.attempts += 1;
         forwarded.exchanges.push(exchange);
-        forwarded.due = if forwarded.attempts < ATTEMPTS { now.after(CLAIM_TIMEOUT / 2) } else { forwarded.until };
+        forwarded.due =
+            if forwarded.attempts < MAX_ATTEMPTS { now.after(CLAIM_TIMEOUT / 2) } else { forwarded.until };
         Some((forwarded.arbiter, forwarded.claim))
     }
 
     /// The waiting call, the issuing node and the claim of an attempt.
-    pub fn find(&self, exchange: ExchangeId) -> Option<(CallId, NodeId, CodeClaim)> {
+    pub fn find_attempt(&self, exchange: ExchangeId) -> Option<(CallId, NodeId, CodeClaim)> {
         let (call, forwarded) = self.0.iter().find(|(_, forwarded)| forwarded.exchanges.contains(&exchange))?;
         Some((*call, forwarded.arbiter, forwarded.claim))
     }
 
     /// Records that an attempt failed. The claim is due at once unless another attempt may still be answered.
-    pub fn fail(&mut self, call: CallId, exchange: ExchangeId, now: Tick) {
+    pub fn record_failure(&mut self, call: CallId, exchange: ExchangeId, now: Tick) {
         if let Some(forwarded) = self.0.get_mut(&call) {
             forwarded.exchanges.retain(|other| *other != exchange);
             if forwarded.exchanges.is_empty() {

@@ -17,7 +17,7 @@ use crate::time::Wall;
 use crate::wire::message::Nonce;
 
 /// The part of the replica that opens and seals the frames of this node.
-pub struct Frames {
+pub struct FrameCodec {
     envelope: Arc<dyn Envelope>,
     crypto: Crypto,
     keys: IdentityKeys,
@@ -55,7 +55,7 @@ pub enum Freshness {
 }
 
 /// A message that is to be sealed.
-pub struct Outbound {
+pub struct OutboundMessage {
     /// Its receiver.
     pub to: NodeId,
     /// The kind of message.
@@ -68,7 +68,7 @@ pub struct Outbound {
     pub body: Vec<u8>,
 }
 
-impl Frames {
+impl FrameCodec {
     /// Prepares to open and seal frames in this encoding between the nodes of this cluster.
     pub fn new(
         envelope: Arc<dyn Envelope>,
@@ -76,9 +76,9 @@ impl Frames {
         keys: IdentityKeys,
         cluster: [u8; 16],
         now: Wall,
-    ) -> Frames {
+    ) -> FrameCodec {
         let replay = ReplayWindow::new(FRAME_WINDOW, now);
-        Frames { envelope, crypto, keys, cluster, verifiers: VerifierCache::default(), replay }
+        FrameCodec { envelope, crypto, keys, cluster, verifiers: VerifierCache::default(), replay }
     }
 
     /// The id of the cluster, which frames, records and marks name.
@@ -106,7 +106,7 @@ impl Frames {
             .verifiers
             .get_or_parse(&self.crypto, from, &peer.gossip_key)
             .ok_or(anonymous(Reject::BadSignature))?;
-        let opened = sealed.open(&*key, &self.crypto, self.keys.opener());
+        let opened = sealed.open(&*key, &self.crypto, self.keys.decapsulation_key());
         // Anyone can copy a peer's key id into a frame, so only a valid signature names the sender.
         let is_signed = !matches!(opened, Err(Reject::BadSignature | Reject::UnknownSender));
         let unproven = |reason| RejectedFrame { from: is_signed.then_some(from), reason, proven: None };
@@ -117,7 +117,7 @@ impl Frames {
         let window = if freshness == Freshness::Clock { FRAME_WINDOW } else { Duration::MAX };
         let nonce = packet.nonce;
         let proven = |reason| RejectedFrame { from: Some(from), reason, proven: Some(nonce) };
-        packet.check(&self.expected(from, purposes), now, window).map_err(|reason| match reason {
+        packet.check(&self.expected_packet(from, purposes), now, window).map_err(|reason| match reason {
             Reject::Stale => proven(reason),
             reason => unproven(reason),
         })?;
@@ -146,20 +146,20 @@ impl Frames {
         let record = admission::outsider(view, &sealed.signer())?;
         let record = Some(record.clone()).filter(|record| !is_muted(record.node))?;
         let key = self.verifiers.get_or_parse(&self.crypto, record.node, &record.gossip_key)?;
-        let packet = sealed.open(&*key, &self.crypto, self.keys.opener()).ok()?;
-        packet.check(&self.expected(record.node, &[Purpose::Sync]), now, FRAME_WINDOW).ok()?;
+        let packet = sealed.open(&*key, &self.crypto, self.keys.decapsulation_key()).ok()?;
+        packet.check(&self.expected_packet(record.node, &[Purpose::Sync]), now, FRAME_WINDOW).ok()?;
         self.replay.check_packet(&packet, now).ok()?;
         Some((record, packet))
     }
 
-    fn expected<'a>(&self, from: NodeId, purposes: &'a [Purpose]) -> ExpectedPacket<'a> {
+    fn expected_packet<'a>(&self, from: NodeId, purposes: &'a [Purpose]) -> ExpectedPacket<'a> {
         ExpectedPacket { cluster: self.cluster, sender: from.0, receiver: self.keys.node().0, purposes }
     }
 
-    /// Encrypts a message to whoever has this KEM key, and signs it. Returns the frame and its nonce, which the reply will
-    /// name, or `None` if the key is invalid.
-    pub fn seal(&self, outbound: Outbound, kem_key: &KemPublicKey) -> Option<(Vec<u8>, Nonce)> {
-        let Outbound { to, purpose, incarnation, sent, body } = outbound;
+    /// Encrypts a message to the owner of this KEM key, and signs it. Returns the frame and its nonce, which the
+    /// reply will repeat, or `None` if the key is invalid.
+    pub fn seal(&self, outbound: OutboundMessage, kem_key: &KemPublicKey) -> Option<(Vec<u8>, Nonce)> {
+        let OutboundMessage { to, purpose, incarnation, sent, body } = outbound;
         let packet = Packet {
             purpose,
             cluster: self.cluster,

@@ -8,25 +8,25 @@ use crate::crdt::{Incarnation, NodeId};
 use crate::time::{Tick, Wall};
 
 /// What this process remembers about members.
-pub struct Members {
+pub struct LocalMembership {
     /// Statements about members that were stored with the identity, until they are added to the state.
     statements: Vec<Vec<u8>>,
     /// The ids of the members' statements that are stored with the identity.
     admissions: BTreeSet<[u8; 16]>,
     /// The incarnations of this process.
     own: BTreeSet<Incarnation>,
-    /// The time in the latest record that somebody else signed in this node's name.
+    /// The time in the latest record that another process signed with this node's key.
     foreign_record: Wall,
     /// The number of times that a newer incarnation of this node appeared.
     superseded: u32,
-    /// Former members, and when they were last told why they are excluded.
+    /// Former members, and when they were last notified of their expulsion.
     notified: BTreeMap<NodeId, Tick>,
 }
 
-impl Members {
+impl LocalMembership {
     /// Starts with the statements that were stored with the identity.
-    pub fn new(first: Incarnation, statements: Vec<Vec<u8>>) -> Members {
-        Members {
+    pub fn new(first: Incarnation, statements: Vec<Vec<u8>>) -> LocalMembership {
+        LocalMembership {
             statements,
             admissions: BTreeSet::new(),
             own: [first].into(),
@@ -42,7 +42,7 @@ impl Members {
     }
 
     /// Records that this statement of a member is stored with the identity. Returns false if it already was.
-    pub fn note_admission(&mut self, id: [u8; 16]) -> bool {
+    pub fn record_admission(&mut self, id: [u8; 16]) -> bool {
         self.admissions.insert(id)
     }
 
@@ -54,27 +54,27 @@ impl Members {
     }
 
     /// Records that this process continues under another incarnation.
-    pub fn note_incarnation(&mut self, incarnation: Incarnation) {
+    pub fn record_incarnation(&mut self, incarnation: Incarnation) {
         self.own.insert(incarnation);
     }
 
     /// Returns true if this process has used the incarnation.
-    pub fn has_used(&self, incarnation: Incarnation) -> bool {
+    pub fn has_used_incarnation(&self, incarnation: Incarnation) -> bool {
         self.own.contains(&incarnation)
     }
 
-    /// Returns true if `signed` is later than every record that somebody else signed in this node's name.
+    /// Returns true if `signed` is later than every record that another process signed with this node's key.
     pub fn is_latest_foreign(&self, signed: Wall) -> bool {
         signed > self.foreign_record
     }
 
-    /// Records that somebody else signed a record in this node's name.
-    pub fn note_foreign_record(&mut self, signed: Wall) {
+    /// Records that another process signed a record with this node's key.
+    pub fn track_foreign_record(&mut self, signed: Wall) {
         self.foreign_record = signed;
     }
 
     /// Records that a newer incarnation of this node appeared. Returns true if this has happened before.
-    pub fn note_superseded(&mut self) -> bool {
+    pub fn mark_superseded(&mut self) -> bool {
         self.superseded += 1;
         self.superseded > 1
     }

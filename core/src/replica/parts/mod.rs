@@ -6,28 +6,28 @@ mod clock;
 mod forwarded_claims;
 mod frames;
 mod journal;
+mod maintenance;
 mod members;
 mod open_codes;
-mod questions;
+mod pending_requests;
 mod recovery;
 mod signing;
-mod upkeep;
 mod wrapping;
 
-pub use absence::Absence;
+pub use absence::Downtime;
 pub use clock::{Clock, ClockDoubts, is_confirmed};
 pub use forwarded_claims::ForwardedClaims;
-pub use frames::{Frames, Freshness, OpenedFrame, Outbound, RejectedFrame};
+pub use frames::{FrameCodec, Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 pub use journal::{
     AckRequirement, ChangeScope, CloseOutcome, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
     PurgedEntries, RecordRewrite, WaitingCaller, last_token_expiry_of,
 };
-pub use members::Members;
+pub use maintenance::MaintenanceSchedule;
+pub use members::LocalMembership;
 pub use open_codes::OpenCodes;
-pub use questions::{PendingQuestions, Pull, PullResult};
-pub use recovery::{Recovery, RestoredKeys};
+pub use pending_requests::{PendingPull, PendingRequests, PullResult};
+pub use recovery::{RecoveryState, RestoredKeys};
 pub use signing::{KeyStepOutcome, SigningState};
-pub use upkeep::Upkeep;
 pub use wrapping::{KeyFetch, WrappingState, encryption_key_index};
 
 use crate::crdt::NodeId;

@@ -34,7 +34,7 @@ impl OpenCodes {
     /// Remembers a new code. A user at the per-user limit loses their oldest code, so that one user cannot fill the
     /// table. Returns false if the table is full.
     pub fn insert(&mut self, grant: GrantId, user: Sub, until: Tick, now: Tick) -> bool {
-        self.expire(now);
+        self.remove_expired(now);
         let own = self.by_user.get(&user.0).filter(|own| own.len() >= MAX_OPEN_CODES_PER_USER);
         if let Some(oldest) = own.and_then(|own| own.first().copied()) {
             self.remove(oldest);
@@ -50,7 +50,7 @@ impl OpenCodes {
 
     /// Grants a code to the first redemption that claims it, and to no other.
     pub fn claim(&mut self, claim: &CodeClaim, now: Tick) -> ClaimStatus {
-        self.expire(now);
+        self.remove_expired(now);
         let Some(code) = self.codes.get_mut(&claim.grant.0) else {
             return mutate!(UnknownCodeGranted, ClaimStatus::Unknown, { ClaimStatus::Granted });
         };
@@ -63,7 +63,7 @@ impl OpenCodes {
         if enforce(Mutant::SpentCodeGranted, is_first) { ClaimStatus::Granted } else { ClaimStatus::Spent }
     }
 
-    fn expire(&mut self, now: Tick) {
+    fn remove_expired(&mut self, now: Tick) {
         while let Some((_, grant)) = self.by_expiry.first().copied().filter(|(until, _)| *until <= now) {
             self.remove(grant);
         }

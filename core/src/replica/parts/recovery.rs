@@ -1,5 +1,5 @@
-//! What this process knows about the recovery of its database: the `unconfirmed` mark, the import record, and whether
-//! it waits for a peer to confirm its state. This module writes nothing.
+//! Tracks, in memory, the recovery of a lost, damaged or restored database: the `unconfirmed` mark, the record of
+//! imported users, and whether the node is waiting for a peer to confirm its state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::time::Tick;
 use crate::wire::imports::ImportRecord;
 
 /// The recovery state of one process.
-pub struct Recovery {
+pub struct RecoveryState {
     mark: Option<RecoveryMark>,
     record: ImportRecord,
     /// True if `record` differs from the stored one.
@@ -44,7 +44,7 @@ pub struct RestoredKeys {
 
 impl RestoredKeys {
     /// The keys of all nodes in this state.
-    pub fn of(view: &View) -> RestoredKeys {
+    pub fn from_view(view: &View) -> RestoredKeys {
         RestoredKeys {
             acceptances: view.cutoffs(&[CutoffSubject::Acceptance]),
             signing: view.token_keys.keys().cloned().chain(view.retired_kids()).collect(),
@@ -53,9 +53,14 @@ impl RestoredKeys {
     }
 }
 
-impl Recovery {
+impl RecoveryState {
     /// Determines from the stored data whether the database of `node` is unconfirmed.
-    pub(in crate::replica) fn at_boot(loaded: &LoadedState, node: NodeId, config: &Config, now: Tick) -> Recovery {
+    pub(in crate::replica) fn at_boot(
+        loaded: &LoadedState,
+        node: NodeId,
+        config: &Config,
+        now: Tick,
+    ) -> RecoveryState {
         let stored = loaded.imports.as_ref().filter(|record| record.node == node);
         let is_supported = !config.without.capabilities.contains(&Capability::RECOVERY_MARK.0);
         let mark = mark_at_boot(loaded, node, stored).filter(|_| is_supported);
@@ -67,7 +72,14 @@ impl Recovery {
         // Without a cluster key, no node can have been expelled.
         let may_list_expelled = loaded.meta.has_restored_members && config.cluster_key.is_some() && mark.is_some();
         let member_check = trigger(Mutant::RestoredMembersTrusted, may_list_expelled).then(MemberCheck::default);
-        Recovery { mark, record, is_record_dirty: stored.is_none(), awaited_since, restored_keys: None, member_check }
+        RecoveryState {
+            mark,
+            record,
+            is_record_dirty: stored.is_none(),
+            awaited_since,
+            restored_keys: None,
+            member_check,
+        }
     }
 
     /// Marks the database of a running node as incomplete.
@@ -89,7 +101,7 @@ impl Recovery {
     }
 
     /// Records that a peer has sent all its membership statements.
-    pub fn note_statements_of(&mut self, peer: NodeId) {
+    pub fn record_statements_from(&mut self, peer: NodeId) {
         if let Some(check) = &mut self.member_check {
             check.answered.insert(peer);
         }
@@ -120,7 +132,7 @@ impl Recovery {
     }
 
     /// Remembers the keys of an unconfirmed database, before anything is merged into it.
-    pub fn note_restored_keys(&mut self, keys: RestoredKeys) {
+    pub fn record_restored_keys(&mut self, keys: RestoredKeys) {
         self.restored_keys = Some(keys);
     }
 
@@ -140,12 +152,12 @@ impl Recovery {
     }
 
     /// The login names that this node never imports again.
-    pub fn imported(&self) -> &BTreeSet<String> {
+    pub fn imported_names(&self) -> &BTreeSet<String> {
         &self.record.users
     }
 
     /// Adds a login name to the import record.
-    pub fn note_imported(&mut self, name: &str) {
+    pub fn record_import(&mut self, name: &str) {
         self.is_record_dirty |= self.record.users.insert(name.to_owned());
     }
 

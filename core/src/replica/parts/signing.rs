@@ -1,5 +1,5 @@
-//! This node's signing keys, of all algorithms, and what decides whether they may sign. `keys::signing` plans the next
-//! steps; a step that is taken here reports which row and which version of the node's record it needs.
+//! Manages this node's signing keys and tracks which of them may sign. `keys::signing` plans the rotation steps. This
+//! module applies each step, and reports the database row and node record version that it requires.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,7 +58,8 @@ impl SigningState {
         let published = record.into_iter().flat_map(|record| &record.token_keys);
         // An upcoming key in this node's own stored record has never signed, so its loss does no harm.
         let lost = published.filter(|key| !has_private(&key.kid) && key.stage != KeyStage::Upcoming);
-        let orphans = lost.map(|key| PublishedKey { stage: retiring(key.stage, until), ..key.clone() }).collect();
+        let orphans =
+            lost.map(|key| PublishedKey { stage: retiring_stage(key.stage, until), ..key.clone() }).collect();
         let recovered: BTreeSet<Arc<str>> = own.iter().map(|key| key.published.kid.clone()).collect();
         let is_settled = recovered.is_empty(); // Peers can only know more about recovered keys.
         let loaded_version = record.map_or(0, |record| record.version);
@@ -103,7 +104,7 @@ impl SigningState {
             peers_know: &|kid| self.peers_know(kid, context),
             is_withdrawn: &|kid| view.key_is_withdrawn(kid),
         };
-        signing::advance(&self.own, &rotation)
+        signing::due_steps(&self.own, &rotation)
     }
 
     /// Takes one step. `None` if there is nothing to do yet, because the new key is still being made.
@@ -132,12 +133,12 @@ impl SigningState {
     }
 
     /// The step with which a new key of this algorithm begins, unless one is on its way already.
-    pub fn rotation(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
-        signing::rotate(&self.own, algorithm)
+    pub fn rotation_step(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
+        signing::plan_rotation(&self.own, algorithm)
     }
 
     /// Remembers whether a key that an administrator asked for is still being generated.
-    pub fn note_rotation(&mut self, algorithm: JwsAlgorithm, is_under_way: bool) {
+    pub fn set_rotating(&mut self, algorithm: JwsAlgorithm, is_under_way: bool) {
         if is_under_way {
             self.rotating.insert(algorithm)
         } else {
@@ -181,7 +182,7 @@ impl SigningState {
     /// The version of our record with this node's first key of an algorithm, while the node waits for its peers to know that
     /// key. In a large cluster the normal schedule takes too long to reach all of them.
     pub fn awaited_version(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
-        if context.head.jws_signer(algorithm).is_some() || !context.gossip.relays() {
+        if context.head.jws_signer(algorithm).is_some() || !context.gossip.must_relay() {
             return None;
         }
         let is_upcoming =
@@ -222,7 +223,7 @@ impl SigningState {
     /// Returns the keys for a version of this node's record: as many of each algorithm as fit, preferring those with
     /// a private key here. With `resets_acks`, earlier acknowledgements belong to another incarnation and are
     /// discarded.
-    pub fn publish(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
+    pub fn publish_keys(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
         let own = self.own.iter().map(|key| &key.published);
         let own = own.filter(|key| mutate!(SignerUnlisted, true, { key.stage != KeyStage::Active }));
         let all: Vec<&PublishedKey> = own.chain(&self.orphans).collect();
@@ -243,12 +244,12 @@ impl SigningState {
     }
 
     /// Allows recovered keys to sign.
-    pub fn settle(&mut self) {
+    pub fn enable_recovered_keys(&mut self) {
         self.is_settled = true;
     }
 
     /// Remembers the published signing keys, because they may sign tokens from now on.
-    pub fn note_signers(&mut self, durable: &View) {
+    pub fn record_signers(&mut self, durable: &View) {
         if !durable.readiness.is_ready() {
             return;
         }
@@ -274,7 +275,7 @@ impl SigningState {
         let signer = signing(JwsAlgorithm::Es256);
         let is_known = signer.map(|key| &key.published.kid) == view.signer.as_ref().map(|known| &known.kid);
         let signer = if is_known { view.signer.clone() } else { signer.and_then(OwnKey::signer) };
-        let further: Vec<&OwnKey> = JwsAlgorithm::FURTHER.into_iter().filter_map(signing).collect();
+        let further: Vec<&OwnKey> = JwsAlgorithm::OPTIONAL.into_iter().filter_map(signing).collect();
         let known = view.further_signers.iter().map(|known| &known.kid);
         let further = match further.iter().map(|key| &key.published.kid).eq(known) {
             true => view.further_signers.clone(),
@@ -293,7 +294,7 @@ fn private_row(key: &PublishedKey) -> Vec<u8> {
 }
 
 /// The stage of a key that no longer signs. A key that is already retiring keeps its end.
-fn retiring(stage: KeyStage, until: Wall) -> KeyStage {
+fn retiring_stage(stage: KeyStage, until: Wall) -> KeyStage {
     match stage {
         KeyStage::Retiring(until) => KeyStage::Retiring(until),
         KeyStage::Upcoming | KeyStage::Active => KeyStage::Retiring(until),

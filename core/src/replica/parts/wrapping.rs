@@ -1,5 +1,5 @@
-//! The cluster's wrapping keys, as far as this node has them, and its open requests for others. This module sends no
-//! requests, and writes nothing.
+//! Tracks, in memory, the wrapping keys (which encrypt session cookies) that this node has, and its pending requests
+//! for missing ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -86,7 +86,7 @@ impl WrappingState {
     }
 
     /// Reads which keys the replicated state names. Returns those that this node also has, newest first.
-    pub fn refresh(&mut self, view: &View) -> Vec<WrappingKey> {
+    pub fn refresh_keys(&mut self, view: &View) -> Vec<WrappingKey> {
         self.named = view.wrapping_keys().map(|(id, meta)| (meta.created, id)).collect();
         self.named.sort_unstable();
         let held = self.named.iter().rev().filter_map(|(created, id)| {
@@ -104,17 +104,17 @@ impl WrappingState {
     }
 
     /// Records that this node's record names all wrapping keys that it has.
-    pub fn note_announced(&mut self) {
+    pub fn mark_announced(&mut self) {
         self.unannounced = None;
     }
 
     /// Records that a wrapping key was fetched that this node's record does not name.
-    pub fn note_fetched(&mut self, now: Tick) {
+    pub fn record_fetch(&mut self, now: Tick) {
         self.unannounced.get_or_insert(now);
     }
 
     /// The number of keys that a node may get now, if it requests `keys` of them.
-    pub fn allow(&mut self, node: NodeId, keys: usize, now: Tick) -> usize {
+    pub fn allowed_key_count(&mut self, node: NodeId, keys: usize, now: Tick) -> usize {
         let (left, since) = self.rate_limits.entry(node).or_insert((REQUEST_BURST, now));
         let earned = now.since(*since).as_millis() / REQUEST_REFILL.as_millis();
         if earned > 0 {
@@ -143,7 +143,7 @@ impl WrappingState {
     }
 
     /// Returns true if the exchange is a request for keys.
-    pub fn owns(&self, exchange: ExchangeId) -> bool {
+    pub fn is_key_fetch(&self, exchange: ExchangeId) -> bool {
         self.in_flight.contains_key(&exchange)
     }
 

@@ -1,5 +1,6 @@
-//! Identity claims, by which apps recognize users and administrators. A caller who may not change an administrator's
-//! address, name or groups must not achieve the same with a mapping, or with the data that a mapping reads.
+//! Prevents privilege escalation through claim mappings. Apps recognize users and administrators by their identity
+//! claims. A caller who may not change an administrator's address, name or groups must not achieve the same through a
+//! mapping, or through the data that a mapping reads.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ pub(crate) const IDENTITY_CLAIMS: [&str; 4] = ["email", "email_verified", "prefe
 const IDENTITY_PROPERTIES: [&str; 4] = ["username", "id", "email", "email_verified"];
 
 /// An attribute's name and one of its values.
-type Input<'a> = (&'a str, &'a String);
+type AttributePair<'a> = (&'a str, &'a String);
 /// A mapping with its name. Mappings merge by name, so a renamed one can be lost to a concurrent edit.
 type NamedMapping<'a> = (&'a String, &'a ClaimMapping);
 
@@ -90,11 +91,11 @@ impl View {
             return false;
         }
         let changes_role_group = |name: &str| {
-            let [before, after] = [before, after].map(|it| BTreeSet::from_iter(it.all(name)));
+            let [before, after] = [before, after].map(|it| BTreeSet::from_iter(it.all_values(name)));
             before.symmetric_difference(&after).any(|value| self.resembles_role_group(value))
         };
         // A custom claim that an attribute hides takes effect when the attribute is removed.
-        let is_changed = |name: &str| before.separately(name) != after.separately(name);
+        let is_changed = |name: &str| before.values_by_source(name) != after.values_by_source(name);
         self.mapping_apps().flat_map(Client::identity_attributes).any(is_changed)
             || BTreeSet::from_iter(self.mapping_apps().flat_map(Client::group_attributes))
                 .into_iter()
@@ -102,18 +103,21 @@ impl View {
     }
 
     /// The parts of an app that redefine identity claims, for its users or for its service account.
-    pub(in crate::state) fn mapped_identity<'a>(&self, app: &'a Client) -> (Vec<NamedMapping<'a>>, Vec<Input<'a>>) {
-        let service = Attributes::of_service(app);
+    pub(in crate::state) fn mapped_identity<'a>(
+        &self,
+        app: &'a Client,
+    ) -> (Vec<NamedMapping<'a>>, Vec<AttributePair<'a>>) {
+        let service = Attributes::for_service(app);
         let inputs = |name: &'a str| service.get(name).iter().map(move |value| (name, value));
         let sends_roles = app.group_attributes().any(|name| name == REALM_ROLES || name == CLIENT_ROLES);
         let roles = app.keycloak_service_roles.iter().flatten().filter(|_| sends_roles);
         let groups = inputs(SERVICE_GROUPS).chain(roles.map(|role| (REALM_ROLES, role)));
         let mut all = Vec::from_iter(groups.filter(|(_, group)| self.resembles_role_group(group)));
-        let is_of_user = |name: &str| self.find_named(name).is_some() || self.is_address_in_use(name);
+        let is_of_user = |name: &str| self.find_by_username(name).is_some() || self.is_address_in_use(name);
         all.extend(inputs("username").chain(inputs("email")).filter(|(_, name)| is_of_user(name)));
         all.extend(app.identity_attributes().flat_map(inputs));
         // Any other mapping of a redefined claim can replace its value, even one with the usual source.
-        let claim = |mapping: &ClaimMapping| mapping.path().into_iter().next();
+        let claim = |mapping: &ClaimMapping| mapping.claim_path().into_iter().next();
         let redefined =
             BTreeSet::from_iter(app.claim_mappings.values().filter(|it| it.redefines_identity()).map(claim));
         let sending = app.claim_mappings.iter().filter(|it| it.1.source != ClaimSource::Omit);

@@ -6,12 +6,12 @@ use crate::crdt::Cell;
 use crate::state::{CellId, Client, CollectionValue, Value, View};
 
 /// The CBOR keys of `saml_name_id` and of the fields that [`Client::maps_claims`] reads.
-const KEYS: [u64; 6] = [85, 140, 141, 143, 144, 145];
+const MAPPING_CBOR_KEYS: [u64; 6] = [85, 140, 141, 143, 144, 145];
 
 fn has_mapping_key(app: &[u8]) -> Option<bool> {
     let mut decoder = Decoder::new(app);
     for _ in 0..decoder.map().ok()?? {
-        if KEYS.contains(&decoder.u64().ok()?) {
+        if MAPPING_CBOR_KEYS.contains(&decoder.u64().ok()?) {
             return Some(true);
         }
         decoder.skip().ok()?;
@@ -21,7 +21,7 @@ fn has_mapping_key(app: &[u8]) -> Option<bool> {
 
 impl View {
     /// Updates the index after a cell has changed.
-    pub(in crate::state) fn note_mappings(&mut self, id: &CellId) {
+    pub(in crate::state) fn update_mapping_index(&mut self, id: &CellId) {
         if id.collection != Client::COLLECTION {
             return;
         }

@@ -28,7 +28,7 @@ const MAX_DEPTH: usize = 8;
 pub(crate) const CLIENT_PLACEHOLDER: &str = "${client_id}";
 /// The protocol claims that [`TOKEN_CLAIMS`] does not list.
 #[rustfmt::skip]
-const RESERVED: &[&str] = &[
+const RESERVED_CLAIMS: &[&str] = &[
     "typ", "session_state", "events", "may_act", "cut", "grant", "person", "origin", "authorization_details",
     "active", "token_type", "symbolon_iss", "_claim_names", "_claim_sources",
 ];
@@ -217,23 +217,23 @@ impl ClaimType {
                 text.parse::<i64>().map(Value::from).or_else(|_| text.parse().map(Value::Number)).ok()
             }
             ClaimType::Json => {
-                serde_json::from_str(text).ok().filter(|it: &Value| !it.is_null() && depth(it) <= MAX_DEPTH)
+                serde_json::from_str(text).ok().filter(|it: &Value| !it.is_null() && json_depth(it) <= MAX_DEPTH)
             }
         }
     }
 }
 
-fn depth(value: &Value) -> usize {
+fn json_depth(value: &Value) -> usize {
     match value {
-        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+        Value::Array(items) => 1 + items.iter().map(json_depth).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(json_depth).max().unwrap_or(0),
         _ => 0,
     }
 }
 
 /// Whether a top-level claim belongs to the protocol, so that no mapping may set it.
 pub(crate) fn is_reserved(claim: &str) -> bool {
-    TOKEN_CLAIMS.contains(&claim) || RESERVED.contains(&claim)
+    TOKEN_CLAIMS.contains(&claim) || RESERVED_CLAIMS.contains(&claim)
 }
 
 impl ClaimMapping {
@@ -258,7 +258,7 @@ impl ClaimMapping {
     }
 
     /// The segments of the claim's name, outermost first. An audience has none.
-    pub(crate) fn path(&self) -> Vec<String> {
+    pub(crate) fn claim_path(&self) -> Vec<String> {
         let mut path: Vec<String> = Vec::new();
         for part in self.claim.iter().flat_map(|claim| claim.split('.')) {
             match path.last_mut().filter(|last| last.ends_with('\\')) {
@@ -274,7 +274,7 @@ impl ClaimMapping {
 
     /// The segments before the first placeholder.
     pub(crate) fn fixed_path(&self) -> Vec<String> {
-        self.path().into_iter().take_while(|name| !name.contains(CLIENT_PLACEHOLDER)).collect()
+        self.claim_path().into_iter().take_while(|name| !name.contains(CLIENT_PLACEHOLDER)).collect()
     }
 
     /// Checks that the fields suit the source and are within their bounds.
@@ -293,7 +293,7 @@ impl ClaimMapping {
             return Err(Invalid::new("from", "to send roles, use the source realm_roles or client_roles"));
         }
         if self.unverified.is_some() && from != "email" {
-            return Err(Invalid::new("unverified", UNUSED));
+            return Err(Invalid::new("unverified", FIELD_NOT_APPLICABLE));
         }
         if let Some((value, json_type)) = self.value.as_ref().zip(self.json_type) {
             let value = format!("{}{value}", self.prefix.as_deref().unwrap_or_default());
@@ -329,7 +329,7 @@ impl ClaimMapping {
         ];
         let mut all = texts.iter().map(|(field, text)| (*field, text.is_some())).chain(others);
         if let Some((field, _)) = all.find(|(field, is_set)| *is_set && !self.source.accepts(field)) {
-            return Err(Invalid::new(field, UNUSED));
+            return Err(Invalid::new(field, FIELD_NOT_APPLICABLE));
         }
         for (field, text) in texts {
             let may_be_empty = field == "prefix" || field == "value" && self.source == ClaimSource::Constant;
@@ -343,7 +343,7 @@ impl ClaimMapping {
     }
 
     fn check_claim(&self) -> Result<(), Invalid> {
-        let path = self.path();
+        let path = self.claim_path();
         if path.len() > MAX_DEPTH || path.iter().any(String::is_empty) {
             return Err(Invalid::new("claim", format!("must consist of 1 to {MAX_DEPTH} names separated by dots")));
         }
@@ -357,7 +357,7 @@ impl ClaimMapping {
     }
 }
 
-const UNUSED: &str = "this field does not apply to the mapping's source: omit it";
+const FIELD_NOT_APPLICABLE: &str = "this field does not apply to the mapping's source: omit it";
 
 impl Client {
     /// Whether the app has any setting that requires [`Capability::CLAIM_MAPPINGS`].
@@ -373,7 +373,8 @@ impl Client {
     pub(crate) fn replaces_claim(&self, claim: &str, target: ClaimTarget) -> bool {
         let mut mappings = self.claim_mappings.values();
         self.mapped_claims_only == Some(true)
-            || mappings.any(|it| it.path() == [claim] && (it.source != ClaimSource::Omit || it.applies_to(target)))
+            || mappings
+                .any(|it| it.claim_path() == [claim] && (it.source != ClaimSource::Omit || it.applies_to(target)))
     }
 
     pub(super) fn check_claim_mappings(&self) -> Result<(), Invalid> {
@@ -394,8 +395,8 @@ impl Client {
         }
         let subject = self.service_subject.as_deref().map_or(Ok(()), FormerSubjects::check_subject);
         subject.map_err(|invalid| Invalid { field: "service_subject".into(), ..invalid })?;
-        attributes::check("service_attributes", self.service_attributes.as_ref())?;
-        attributes::check("keycloak_scope_roles", self.keycloak_scope_roles.as_ref())
+        attributes::validate_attributes("service_attributes", self.service_attributes.as_ref())?;
+        attributes::validate_attributes("keycloak_scope_roles", self.keycloak_scope_roles.as_ref())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The merge rules of apps.
+//! Merges concurrent edits of an app.
 
 use serde_json::{Value as Json, json};
 
@@ -8,19 +8,19 @@ use super::objects::keep_removals;
 use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
 
-type Text = Option<String>;
-type Authentication = (ClientAuthMethod, Text, Text, Text, Text, Text, Text, Text, Text);
+type OptText = Option<String>;
+type ClientAuthFields = (ClientAuthMethod, OptText, OptText, OptText, OptText, OptText, OptText, OptText, OptText);
 
 impl Merger<'_> {
-    fn authentication(&mut self, field: &str, ours: &mut Authentication, theirs: &Authentication) {
-        self.unless_laxer(theirs.0 == ClientAuthMethod::None, |merger| merger.keys(field, ours, theirs));
+    fn merge_authentication(&mut self, field: &str, ours: &mut ClientAuthFields, theirs: &ClientAuthFields) {
+        self.unless_laxer(theirs.0 == ClientAuthMethod::None, |merger| merger.merge_credentials(field, ours, theirs));
     }
 
     /// An empty audience stands for the issuer, so a first audience replaces a grant instead of adding one.
-    fn audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
+    fn merge_audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
         match ours.is_empty() && self.rivals == ConflictPolicy::Theirs {
-            true => _ = self.sensitive(field, ours, theirs),
-            false => self.grants(field, ours, theirs),
+            true => _ = self.merge_sensitive(field, ours, theirs),
+            false => self.merge_grants(field, ours, theirs),
         }
     }
 }
@@ -29,9 +29,9 @@ impl Merger<'_> {
 fn merge_scopes(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     let is_unlimited = |app: &Client| app.mcp_resource.is_some() && app.scopes.is_empty();
     if is_unlimited(ours) || is_unlimited(theirs) {
-        return merger.ranked("scope", &mut ours.scopes, &theirs.scopes, |scopes| !scopes.is_empty());
+        return merger.merge_by_rank("scope", &mut ours.scopes, &theirs.scopes, |scopes| !scopes.is_empty());
     }
-    merger.grants("scope", &mut ours.scopes, &theirs.scopes);
+    merger.merge_grants("scope", &mut ours.scopes, &theirs.scopes);
     // This cannot wait for the final check, because the merge with a third version would read the list as unlimited.
     if is_unlimited(ours) {
         merger.has_rivals = true;
@@ -45,33 +45,33 @@ impl Editable for Client {
     fn merge(&mut self, theirs: &Client, merger: &mut Merger<'_>) {
         // Only different creations have different protocols, and their fields are unrelated.
         if self.protocol() != theirs.protocol() {
-            return merger.later("protocol", self, theirs);
+            return merger.later_wins("protocol", self, theirs);
         }
         merge_fields! { Client, self, theirs, merger;
-            authentication: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri
+            merge_authentication: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri
                 + token_endpoint_auth_signing_alg + tls_client_auth_subject_dn + tls_client_auth_san_dns
                 + tls_client_auth_san_uri + tls_client_auth_san_ip + tls_client_auth_san_email;
-            grants: "grant_types" = grants, redirect_uris, post_logout_redirect_uris,
+            merge_grants: "grant_types" = grants, redirect_uris, post_logout_redirect_uris,
                 authorization_details_types, origins, public_paths, saml_required_attributes, saml_optional_attributes;
-            audience: audience;
-            optional_grants: keycloak_service_roles;
-            keys: service_subject;
-            scope_roles: keycloak_scope_roles;
-            attributes: service_attributes;
-            filter: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
-            restrictions: mcp_blocked_clients, keycloak_unlisted_scopes;
-            lifetime: access_token_ttl_s;
-            limit: default_max_age;
-            less: introspects_all;
-            permission: pkce_optional, pkce_exempt, id_token_claims, access_token_claims, current_names,
+            merge_audience: audience;
+            merge_optional_grants: keycloak_service_roles;
+            merge_credentials: service_subject;
+            merge_scope_roles: keycloak_scope_roles;
+            merge_attributes: service_attributes;
+            merge_allowlist: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
+            merge_restrictions: mcp_blocked_clients, keycloak_unlisted_scopes;
+            merge_lifetime: access_token_ttl_s;
+            lower_limit_wins: default_max_age;
+            lesser_wins: introspects_all;
+            false_wins: pkce_optional, pkce_exempt, id_token_claims, access_token_claims, current_names,
                 mcp_reuse_refresh_tokens;
-            requirement: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
+            true_wins: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
                 require_pushed_authorization_requests, require_signed_request_object, consent_required, fapi2,
                 tls_client_certificate_bound_access_tokens, has_given_secret, is_self_registered, mapped_claims_only;
-            constraint: request_object_signing_alg;
-            sensitive: subject_type + sector_identifier_uri, default_acr_values, keycloak_realm, saml_entity_id,
+            merge_constraint: request_object_signing_alg;
+            merge_sensitive: subject_type + sector_identifier_uri, default_acr_values, keycloak_realm, saml_entity_id,
                 saml_name_id, mcp_resource;
-            later: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
+            later_wins: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
                 introspection_signed_response_alg, initiate_login_uri, client_uri, logo_uri, policy_uri, tos_uri,
                 contacts, application_type, recipe, upstream_url, protect, ldap, backchannel_logout_uri;
             => except created, creation, scopes, claim_mappings, saml_acs_urls, saml_acs_indexes
@@ -123,7 +123,7 @@ impl Editable for Client {
     }
 
     /// The app stays visible, so that no other app takes over its origins or its URL. It admits no user.
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         if self.protocol() == AppProtocol::OpenId {
             (self.auth_method, self.jwks, self.jwks_uri) = (ClientAuthMethod::PrivateKeyJwt, None, None);
         }
@@ -135,7 +135,7 @@ impl Editable for Client {
         (self.claim_mappings, self.service_attributes, self.keycloak_scope_roles) = Default::default();
     }
 
-    fn identity(&self) -> Option<(u64, [u8; 16])> {
+    fn creation_identity(&self) -> Option<(u64, [u8; 16])> {
         Some((self.created.0, self.creation.unwrap_or_default()))
     }
 
@@ -155,7 +155,7 @@ fn merge_acs(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     };
     let mut known = Vec::new();
     let (mut own, mut other) = (numbered(ours), numbered(theirs));
-    merger.grants("saml_acs_urls", &mut ours.saml_acs_urls, &theirs.saml_acs_urls);
+    merger.merge_grants("saml_acs_urls", &mut ours.saml_acs_urls, &theirs.saml_acs_urls);
     for url in &ours.saml_acs_urls {
         let [mut index, other] =
             [&mut own, &mut other].map(|all| Some(all.remove(all.iter().position(|it| it.0 == *url)?).1));

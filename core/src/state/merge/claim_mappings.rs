@@ -16,20 +16,20 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
         let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
         if merger.is_contested("claim_mappings", Some(&name), &mut own, &other) {
             own = match (own, other, merger.rivals) {
-                (Some(own), Some(other), rivals) => common(&own, &other).or_else(|| match rivals {
+                (Some(own), Some(other), rivals) => intersect_mappings(&own, &other).or_else(|| match rivals {
                     ConflictPolicy::Ours => Some(own),
                     ConflictPolicy::Theirs => Some(other),
                     ConflictPolicy::Distrust => {
                         // One mapping cannot hide two claims.
                         merger.has_rivals |= hides(&own) && hides(&other) && own.claim != other.claim;
-                        [own, other].into_iter().find(hides).map(omission)
+                        [own, other].into_iter().find(hides).map(to_omit_mapping)
                     }
                 }),
-                (own, other, ConflictPolicy::Distrust) => own.or(other).filter(hides).map(omission),
+                (own, other, ConflictPolicy::Distrust) => own.or(other).filter(hides).map(to_omit_mapping),
                 // Only the configuration files have the mapping.
                 (Some(own), None, _) => Some(own).filter(|it| it.source == ClaimSource::Omit),
                 (None, other, ConflictPolicy::Theirs) => other.filter(hides),
-                (None, other, ConflictPolicy::Ours) => other.filter(hides).map(omission),
+                (None, other, ConflictPolicy::Ours) => other.filter(hides).map(to_omit_mapping),
             };
         }
         ours.claim_mappings.extend(own.or(any).map(|mapping| (name, mapping)));
@@ -37,14 +37,14 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
 }
 
 /// A mapping that hides what this one hides, and sends nothing.
-fn omission(mapping: ClaimMapping) -> ClaimMapping {
+fn to_omit_mapping(mapping: ClaimMapping) -> ClaimMapping {
     let path = Vec::from_iter(mapping.fixed_path().iter().map(|name| name.replace('.', "\\.")));
     let claim = if path.is_empty() { "resource_access".to_owned() } else { path.join(".") };
     ClaimMapping { claim: Some(claim), ..ClaimMapping::default() }
 }
 
 /// What two mappings both send, if they differ only in their targets or in having a scope.
-fn common(own: &ClaimMapping, other: &ClaimMapping) -> Option<ClaimMapping> {
+fn intersect_mappings(own: &ClaimMapping, other: &ClaimMapping) -> Option<ClaimMapping> {
     let scope = own.scope.clone().or(other.scope.clone());
     let is_common = |target: ClaimTarget| match own.source {
         ClaimSource::Omit => own.applies_to(target) || other.applies_to(target),
@@ -82,7 +82,7 @@ pub(super) fn keep_conditions(wanted: &mut Client, applied: &Client, current: &C
 
 impl Merger<'_> {
     /// An entry reveals roles, but also restricts its scope to their holders. An empty entry is the strictest.
-    pub(super) fn scope_roles(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
+    pub(super) fn merge_scope_roles(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
         if ours == theirs {
             return;
         }

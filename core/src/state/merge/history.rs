@@ -1,4 +1,5 @@
-//! The history that a stored value has: which write last changed each unit, and which writes its author had seen.
+//! Tracks a stored value's edit history, so that concurrent edits can be merged: which write last changed each field
+//! or element, and which writes its author had seen.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,7 @@ use crate::crdt::{Dot, Incarnation, NodeId, ReplicaId, Sibling};
 use crate::state::Value;
 
 /// The key of the history in a value's CBOR map. Older builds copy it unchanged when they edit the value.
-const KEY: u32 = 255;
+const HISTORY_CBOR_KEY: u32 = 255;
 /// Beyond this number, the oldest entries become one entry for all units.
 const MAX_ENTRIES: usize = 64;
 /// Beyond this number, the history begins again.
@@ -21,7 +22,7 @@ pub(super) struct MergeUnit {
     element: u64,
 }
 
-fn hash(bytes: &[u8]) -> u64 {
+fn nonzero_hash(bytes: &[u8]) -> u64 {
     let hash = blake3::hash(bytes);
     u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])) | 1
 }
@@ -29,16 +30,16 @@ fn hash(bytes: &[u8]) -> u64 {
 impl MergeUnit {
     pub const ALL: MergeUnit = MergeUnit { field: 0, element: 0 };
 
-    pub fn of(field: &str, element: Option<&str>) -> MergeUnit {
+    pub fn for_field(field: &str, element: Option<&str>) -> MergeUnit {
         MergeUnit {
-            field: hash(field.as_bytes()) as u32,
-            element: element.map_or(0, |element| hash(element.as_bytes())),
+            field: nonzero_hash(field.as_bytes()) as u32,
+            element: element.map_or(0, |element| nonzero_hash(element.as_bytes())),
         }
     }
 
     /// The creation of an object with this encoded value.
     pub fn creation(value: &[u8]) -> MergeUnit {
-        MergeUnit { field: 0, element: hash(value) }
+        MergeUnit { field: 0, element: nonzero_hash(value) }
     }
 
     pub fn is_creation(self) -> bool {
@@ -51,25 +52,25 @@ pub(super) struct UnitSet(pub BTreeSet<MergeUnit>);
 
 impl UnitSet {
     /// Whether any of these units overlaps the given one.
-    pub fn touch(&self, unit: MergeUnit) -> bool {
+    pub fn overlaps(&self, unit: MergeUnit) -> bool {
         let overlaps = |own: &MergeUnit| own.element == unit.element || own.element == 0 || unit.element == 0;
         self.0.iter().any(|own| own.field == 0 || own.field == unit.field && overlaps(own))
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct History {
+pub(super) struct EditHistory {
     seen: BTreeMap<ReplicaId, u64>,
     /// The oldest entry is first.
     log: Vec<(MergeUnit, Dot)>,
 }
 
-impl History {
+impl EditHistory {
     /// A history in which each of `writes` changed `unit`, after the writes of `context`.
-    pub fn new(context: &[Dot], unit: MergeUnit, writes: &[Dot]) -> History {
+    pub fn new(context: &[Dot], unit: MergeUnit, writes: &[Dot]) -> EditHistory {
         let context = if context.len() < MAX_WRITERS { context } else { &[] };
         let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect();
-        History { seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
+        EditHistory { seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
     }
 
     fn has_seen(&self, dot: Dot) -> bool {
@@ -77,7 +78,7 @@ impl History {
     }
 
     /// The units with a change that the other history lacks.
-    pub fn unseen_by(&self, other: &History) -> UnitSet {
+    pub fn unseen_by(&self, other: &EditHistory) -> UnitSet {
         UnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
     }
 
@@ -86,14 +87,14 @@ impl History {
     }
 
     /// Whether this object was created after the other one had been deleted.
-    pub fn succeeds(&self, other: &History) -> bool {
+    pub fn is_recreation_of(&self, other: &EditHistory) -> bool {
         let mut origins = other.log.iter().filter(|(unit, _)| unit.field == 0);
         self.log.iter().any(|(unit, dot)| unit.is_creation() && !other.has_seen(*dot))
             && self.log.iter().all(|(unit, _)| *unit != MergeUnit::ALL)
             && origins.all(|entry| self.has_seen(entry.1) && !self.log.contains(entry))
     }
 
-    pub fn join(&self, other: &History) -> History {
+    pub fn join(&self, other: &EditHistory) -> EditHistory {
         let mut joined = self.clone();
         joined.log.extend(other.log.iter().filter(|entry| !self.log.contains(entry)));
         // Entries that both sides have seen are the first to be evicted.
@@ -105,7 +106,7 @@ impl History {
     }
 
     /// Adds a write that changed these units.
-    pub fn record(mut self, changed: &UnitSet, dot: Dot) -> History {
+    pub fn record_write(mut self, changed: &UnitSet, dot: Dot) -> EditHistory {
         self.seen.insert(dot.replica, dot.seq);
         self.log.retain(|(unit, _)| !changed.0.contains(unit));
         self.log.extend(changed.0.iter().map(|unit| (*unit, dot)));
@@ -125,32 +126,33 @@ impl History {
     }
 
     /// The history of a stored value. `None` if it has none, or if an older build has copied it from another write.
-    pub fn of(sibling: Sibling<&Value>) -> Option<History> {
-        let read = codec::decode_with(codec::field(sibling.value.raw(), KEY)?, |d| {
-            codec::tuple(d, 3)?;
+    pub fn from_sibling(sibling: Sibling<&Value>) -> Option<EditHistory> {
+        let read = codec::decode_with(codec::find_field(sibling.value.raw(), HISTORY_CBOR_KEY)?, |d| {
+            codec::expect_array_len(d, 3)?;
             let own = d.u8()?;
             let seen = codec::list(d, MAX_WRITERS, |d| {
-                codec::tuple(d, 3)?;
-                Ok(ReplicaId { node: NodeId(codec::fixed(d)?), incarnation: Incarnation(d.u64()?) }.dot(d.u64()?))
+                codec::expect_array_len(d, 3)?;
+                Ok(ReplicaId { node: NodeId(codec::read_byte_array(d)?), incarnation: Incarnation(d.u64()?) }
+                    .dot(d.u64()?))
             })?;
             let writer = |index: u8| seen.get(usize::from(index)).copied().ok_or(WireFault("unknown writer"));
             let log = codec::list(d, MAX_ENTRIES + MAX_WRITERS, |d| {
                 let (field, element, index, seq) = d.decode()?;
                 Ok((MergeUnit { field, element }, writer(index)?.replica.dot(seq)))
             })?;
-            Ok((writer(own)?, History { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log }))
+            Ok((writer(own)?, EditHistory { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log }))
         });
         read.ok().filter(|(own, _)| *own == sibling.dot).map(|(_, history)| history)
     }
 
     /// The value with this history, for the write `own`. If that is too large, the write counts as changing everything.
-    pub fn attach(&self, value: &Value, own: Dot) -> Value {
-        let within_limits = |history: &History| {
-            let bytes = codec::with_field(value.raw(), KEY, &history.encode(own))?;
+    pub fn attach_to(&self, value: &Value, own: Dot) -> Value {
+        let within_limits = |history: &EditHistory| {
+            let bytes = codec::with_field(value.raw(), HISTORY_CBOR_KEY, &history.encode(own))?;
             (history.seen.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
         };
         within_limits(self)
-            .or_else(|| within_limits(&History::new(&[], MergeUnit::ALL, &[own])))
+            .or_else(|| within_limits(&EditHistory::new(&[], MergeUnit::ALL, &[own])))
             .unwrap_or_else(|| value.clone())
     }
 

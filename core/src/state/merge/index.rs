@@ -1,4 +1,4 @@
-//! The merged values, conflicts and deletion markers of a view.
+//! Indexes the merged values, edit conflicts and deletion markers of a view, so that reads need not merge again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde_json::Value as Json;
 
-use super::siblings::{EDITABLE, EditableKind, Merge};
+use super::siblings::{EDITABLE_KINDS, EditableKind, MergeResult};
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
@@ -19,7 +19,7 @@ use crate::time::Wall;
 
 /// The collections whose deletions store a marker, because an empty cell loses against a concurrent write. The other
 /// objects record their deletion in another cell or field.
-const MARKED: [Collection; 5] = [
+const COLLECTIONS_WITH_MARKERS: [Collection; 5] = [
     Membership::COLLECTION,
     Group::COLLECTION,
     Scope::COLLECTION,
@@ -27,12 +27,12 @@ const MARKED: [Collection; 5] = [
     ExchangeRule::COLLECTION,
 ];
 /// The CBOR number 0, which older builds cannot read as an object.
-const MARKER: &[u8] = &[0];
+const DELETION_MARKER: &[u8] = &[0];
 
 /// What is derived from the cells with concurrent values or deletion markers. It changes with the cells.
 #[derive(Clone, Debug, Default)]
 pub struct MergeIndex {
-    merges: OrdMap<CellId, Arc<Merge>>,
+    merges: OrdMap<CellId, Arc<MergeResult>>,
     conflicts: OrdSet<CellId>,
     markers: OrdSet<CellId>,
     /// The apps of which some version has a field for mapping claims.
@@ -40,7 +40,7 @@ pub struct MergeIndex {
 }
 
 /// An object whose concurrent edits could not all be kept. Its next write ends the conflict.
-pub struct Conflict<'a> {
+pub struct EditConflict<'a> {
     /// The object.
     pub cell: &'a CellId,
     /// The fields, or bundles of fields, in which the edits conflict.
@@ -64,30 +64,31 @@ pub struct ConflictVersion {
 }
 
 pub(in crate::state) fn is_deleted(collection: Collection, cell: &Cell<Value>) -> bool {
-    MARKED.contains(&collection) && cell.siblings().any(|sibling| sibling.value.raw() == MARKER)
+    COLLECTIONS_WITH_MARKERS.contains(&collection)
+        && cell.siblings().any(|sibling| sibling.value.raw() == DELETION_MARKER)
 }
 
-fn editable(collection: Collection) -> Option<&'static EditableKind> {
-    EDITABLE.iter().find(|kind| kind.collection == collection)
+fn editable_kind(collection: Collection) -> Option<&'static EditableKind> {
+    EDITABLE_KINDS.iter().find(|kind| kind.collection == collection)
 }
 
 impl View {
     /// Builds the index for all cells.
     pub(crate) fn index_merges(&mut self) {
         let cells = self.cells.clone();
-        cells.iter().for_each(|(id, _)| self.note_mappings(id));
+        cells.iter().for_each(|(id, _)| self.update_mapping_index(id));
         let special =
             cells.iter().filter(|(id, cell)| cell.siblings().nth(1).is_some() || is_deleted(id.collection, cell));
-        special.for_each(|(id, _)| self.note_merge(id));
+        special.for_each(|(id, _)| self.update_merge_index(id));
     }
 
     /// Updates the index after a cell has changed.
-    pub(crate) fn note_merge(&mut self, id: &CellId) {
-        self.note_mappings(id);
+    pub(crate) fn update_merge_index(&mut self, id: &CellId) {
+        self.update_mapping_index(id);
         match id.collection {
-            Sub::COLLECTION => return self.note_merge(&CellId::of::<Profile>(id.id.clone())),
-            status::CLIENTS => return self.note_merge(&CellId::of::<Client>(id.id.clone())),
-            collection if MARKED.contains(&collection) || editable(collection).is_some() => {}
+            Sub::COLLECTION => return self.update_merge_index(&CellId::of::<Profile>(id.id.clone())),
+            status::CLIENTS => return self.update_merge_index(&CellId::of::<Client>(id.id.clone())),
+            collection if COLLECTIONS_WITH_MARKERS.contains(&collection) || editable_kind(collection).is_some() => {}
             _ => return,
         }
         self.merges.merges.remove(id);
@@ -97,7 +98,7 @@ impl View {
         if is_deleted(id.collection, cell) {
             self.merges.markers.insert(id.clone());
         } else if cell.siblings().nth(1).is_some()
-            && let Some(merge) = editable(id.collection).and_then(|kind| (kind.merge)(&self.versions(id)))
+            && let Some(merge) = editable_kind(id.collection).and_then(|kind| (kind.merge)(&self.object_versions(id)))
         {
             self.merges.conflicts.extend((!merge.conflicts.is_empty()).then(|| id.clone()));
             self.merges.merges.insert(id.clone(), Arc::new(merge));
@@ -106,7 +107,7 @@ impl View {
 
     /// The values of a cell that belong to the existing object with its name. The order does not depend on this node's
     /// clock, because the merge is kept.
-    fn versions(&self, CellId { collection, id }: &CellId) -> Vec<Sibling<&Value>> {
+    fn object_versions(&self, CellId { collection, id }: &CellId) -> Vec<Sibling<&Value>> {
         let mut all = Vec::from_iter(self.cell(*collection, id).into_iter().flat_map(Cell::siblings));
         match *collection {
             _ if all.is_empty() => {}
@@ -130,7 +131,7 @@ impl View {
     }
 
     /// The merge of a cell's concurrent values, if they differ and each has a history.
-    pub(in crate::state) fn merged(&self, collection: Collection, id: &str) -> Option<&Value> {
+    pub(in crate::state) fn merged_value(&self, collection: Collection, id: &str) -> Option<&Value> {
         self.merges.merges.get(&CellName(collection, id))?.value.as_ref()
     }
 
@@ -145,7 +146,7 @@ impl View {
 
     /// Refuses an edit of a suspended object, which would make the loss of its grants permanent.
     pub(crate) fn check_not_suspended(&self, collection: Collection, id: &str) -> Result<(), Invalid> {
-        if self.is_suspended(collection, id) && editable(collection).is_some_and(|kind| kind.needs_resolution) {
+        if self.is_suspended(collection, id) && editable_kind(collection).is_some_and(|kind| kind.needs_resolution) {
             let problem =
                 "conflicting changes have suspended this object: choose a version in the console, or delete it";
             return Err(Invalid::new("conflict", problem));
@@ -162,42 +163,44 @@ impl View {
 
     /// The value to store for the next write of `writer`.
     pub(crate) fn with_history(&self, id: &CellId, value: Value, writer: ReplicaId) -> Value {
-        let Some(kind) = editable(id.collection).filter(|_| self.writes_histories()) else { return value };
+        let Some(kind) = editable_kind(id.collection).filter(|_| self.writes_histories()) else { return value };
         let context: Vec<Dot> = self.cells.get(id).into_iter().flat_map(Cell::context).collect();
         let dot = writer.dot(self.cells.vector().get(writer) + 1);
-        (kind.stamp)(&self.versions(id), &context, &value, dot).unwrap_or(value)
+        (kind.stamp)(&self.object_versions(id), &context, &value, dot).unwrap_or(value)
     }
 
     /// The value that deletes an object, if emptying its cell is not enough.
     pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
-        let is_needed = MARKED.contains(&collection) && !self.pinned.is_empty() && self.writes_histories();
-        trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(MARKER))
+        let is_needed =
+            COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty() && self.writes_histories();
+        trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(DELETION_MARKER))
     }
 
     /// Whether a cell had a deletion marker when the index was last updated.
-    pub(crate) fn had_marker(&self, id: &CellId) -> bool {
+    pub(crate) fn had_deletion_marker(&self, id: &CellId) -> bool {
         self.merges.markers.contains(id)
     }
 
     /// The cells with a deletion marker.
-    pub(crate) fn marked_cells(&self) -> impl Iterator<Item = (&CellId, &Cell<Value>)> {
+    pub(crate) fn deletion_marker_cells(&self) -> impl Iterator<Item = (&CellId, &Cell<Value>)> {
         self.merges.markers.iter().filter_map(|id| Some((id, self.cells.get(id)?)))
     }
 
     /// The objects with conflicting edits.
-    pub fn conflicts(&self) -> impl Iterator<Item = Conflict<'_>> {
+    pub fn conflicts(&self) -> impl Iterator<Item = EditConflict<'_>> {
         self.merges.conflicts.iter().filter_map(|cell| {
-            let (merge, kind) = (self.merges.merges.get(cell)?, editable(cell.collection)?);
+            let (merge, kind) = (self.merges.merges.get(cell)?, editable_kind(cell.collection)?);
             let (is_suspended, is_merged) = (merge.is_withheld, merge.value.is_some());
-            Some(Conflict { cell, fields: &merge.conflicts, is_suspended, is_merged, view: self, kind })
+            Some(EditConflict { cell, fields: &merge.conflicts, is_suspended, is_merged, view: self, kind })
         })
     }
 }
 
-impl Conflict<'_> {
+impl EditConflict<'_> {
     /// Identifies the object together with its present versions.
     pub fn id(&self) -> String {
-        let dots: String = self.view.versions(self.cell).iter().map(|version| format!(" {}", version.dot)).collect();
+        let dots: String =
+            self.view.object_versions(self.cell).iter().map(|version| format!(" {}", version.dot)).collect();
         blake3::hash(format!("{:?}{dots}", self.cell).as_bytes()).to_hex()[..32].to_owned()
     }
 
@@ -207,24 +210,24 @@ impl Conflict<'_> {
             node: it.dot.replica.node,
             written: it.hlc.wall(),
 
-            result: self.resolution(Some(index)).map(|value| self.describe(&value)).unwrap_or_default(),
+            result: self.resolving_value(Some(index)).map(|value| self.redacted_fields(&value)).unwrap_or_default(),
         };
-        self.view.versions(self.cell).into_iter().enumerate().map(describe).collect()
+        self.view.object_versions(self.cell).into_iter().enumerate().map(describe).collect()
     }
 
     /// The merged fields, if an administrator can keep them.
     pub fn merged(&self) -> Option<Json> {
-        self.resolution(None).map(|value| self.describe(&value))
+        self.resolving_value(None).map(|value| self.redacted_fields(&value))
     }
 
     /// The fields of a value. A secret appears as a number, which is the same for equal secrets.
-    fn describe(&self, value: &Value) -> Json {
+    fn redacted_fields(&self, value: &Value) -> Json {
         let secrets = |value: &Value| {
             let section =
                 (self.cell.collection == StoredSection::COLLECTION).then(|| value.read::<StoredSection>()).flatten();
             section.map(|it| it.settings.secrets.clone()).unwrap_or_default()
         };
-        let (mut fields, versions) = ((self.kind.describe)(value), self.view.versions(self.cell));
+        let (mut fields, versions) = ((self.kind.describe)(value), self.view.object_versions(self.cell));
         for (key, secret) in secrets(value) {
             let position = versions.iter().position(|it| secrets(it.value).get(&key) == Some(&secret));
             fields[key] = format!("•••••• ({})", position.unwrap_or_default() + 1).into();
@@ -233,11 +236,15 @@ impl Conflict<'_> {
     }
 
     /// The value that resolves the conflict in favor of a version, or of the merge.
-    pub(crate) fn resolution(&self, version: Option<usize>) -> Option<Value> {
+    pub(crate) fn resolving_value(&self, version: Option<usize>) -> Option<Value> {
         let Some(index) = version else {
-            return self.view.merged(self.cell.collection, &self.cell.id).filter(|_| !self.is_suspended).cloned();
+            return self
+                .view
+                .merged_value(self.cell.collection, &self.cell.id)
+                .filter(|_| !self.is_suspended)
+                .cloned();
         };
-        let versions = self.view.versions(self.cell);
+        let versions = self.view.object_versions(self.cell);
         let chosen = versions.get(index)?.value;
         Some((self.kind.prefer)(&versions, chosen).unwrap_or_else(|| chosen.clone()))
     }

@@ -19,8 +19,8 @@ use serde_json::Value as Json;
 
 use self::history::{MergeUnit, UnitSet};
 pub(super) use self::index::is_deleted;
-pub use self::index::{Conflict, ConflictVersion, MergeIndex};
-use self::rules::{ConflictPolicy, Merger, Side};
+pub use self::index::{ConflictVersion, EditConflict, MergeIndex};
+use self::rules::{ChangedSide, ConflictPolicy, Merger};
 pub(super) use self::siblings::merge_section;
 use super::CollectionValue;
 
@@ -30,7 +30,7 @@ pub(crate) trait Editable: CollectionValue + Clone {
     const NEEDS_RESOLUTION: bool = false;
 
     /// The value of an object that exists before its first write and after its removal.
-    fn initial(&self) -> Option<Self> {
+    fn initial_value(&self) -> Option<Self> {
         None
     }
 
@@ -49,10 +49,10 @@ pub(crate) trait Editable: CollectionValue + Clone {
     }
 
     /// Removes what the object grants, because its merge is unsafe.
-    fn withhold(&mut self);
+    fn remove_grants(&mut self);
 
     /// Distinguishes objects that were created under one name. The greater one keeps the name.
-    fn identity(&self) -> Option<(u64, [u8; 16])> {
+    fn creation_identity(&self) -> Option<(u64, [u8; 16])> {
         None
     }
 
@@ -72,11 +72,11 @@ struct CombinedValue<T> {
 }
 
 /// Merges two values. `choose` is called with the field and the unit of each difference.
-fn combine<T: Editable>(
+fn merge_values<T: Editable>(
     ours: &T,
     theirs: &T,
     rivals: ConflictPolicy,
-    choose: &mut dyn FnMut(&str, MergeUnit) -> Side,
+    choose: &mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
 ) -> CombinedValue<T> {
     let (mut value, mut merger) = (ours.clone(), Merger::new(rivals, choose));
     value.merge(theirs, &mut merger);
@@ -86,15 +86,15 @@ fn combine<T: Editable>(
 /// The units in which two values differ.
 fn changed_units<T: Editable>(one: &T, other: &T) -> UnitSet {
     let mut units = UnitSet::default();
-    combine(one, other, ConflictPolicy::Ours, &mut |_, unit| {
+    merge_values(one, other, ConflictPolicy::Ours, &mut |_, unit| {
         units.0.insert(unit);
-        Side::Ours
+        ChangedSide::Ours
     });
     units
 }
 
 fn changed_fields<T: Editable>(one: &T, other: &T) -> BTreeSet<String> {
-    combine(one, other, ConflictPolicy::Ours, &mut |_, _| Side::Both).conflicts
+    merge_values(one, other, ConflictPolicy::Ours, &mut |_, _| ChangedSide::Both).conflicts
 }
 
 fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
@@ -113,8 +113,8 @@ pub(crate) fn keep_protective_changes<T: Editable>(
     default_lifetime_s: u64,
 ) -> Option<(T, T)> {
     let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
-    let merge = |rivals: ConflictPolicy, otherwise: Side| {
-        let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { otherwise };
+    let merge = |rivals: ConflictPolicy, otherwise: ChangedSide| {
+        let mut choose = |_: &str, unit| if edited.overlaps(unit) { ChangedSide::Ours } else { otherwise };
         let (mut value, mut merger) = (wanted.clone(), Merger::new(rivals, &mut choose));
         merger.default_lifetime_s = default_lifetime_s;
         value.merge(current, &mut merger);
@@ -123,12 +123,12 @@ pub(crate) fn keep_protective_changes<T: Editable>(
         }
         (value, merger.has_rivals)
     };
-    let kept = [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
+    let kept = [ChangedSide::Both, ChangedSide::Theirs].into_iter().find_map(|otherwise| {
         let (value, has_rivals) = merge(ConflictPolicy::Theirs, otherwise);
         // An invalid value in the files is reported by the request that stores it.
         (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
     })?;
-    let mut stricter = merge(ConflictPolicy::Ours, Side::Both).0;
+    let mut stricter = merge(ConflictPolicy::Ours, ChangedSide::Both).0;
     stricter.restore_emptied_lists(wanted);
     Some((kept, stricter))
 }

@@ -12,14 +12,14 @@ type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
 
 impl Merger<'_> {
     /// Attributes merge like custom claims.
-    pub(super) fn attributes(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
+    pub(super) fn merge_attributes(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
         let mut merged = (ours.take(), None);
-        self.claims(field, &mut merged, &(theirs.clone(), None));
+        self.merge_claims(field, &mut merged, &(theirs.clone(), None));
         *ours = merged.0;
     }
 
     /// Each claim is a unit, with its type. If both sides changed it, the values that both have remain.
-    fn claims(&mut self, field: &str, ours: &mut TypedClaims, theirs: &TypedClaims) {
+    fn merge_claims(&mut self, field: &str, ours: &mut TypedClaims, theirs: &TypedClaims) {
         if ours == theirs {
             return;
         }
@@ -71,11 +71,11 @@ pub(super) fn keep_removals(
 impl Editable for Profile {
     fn merge(&mut self, theirs: &Profile, merger: &mut Merger<'_>) {
         merge_fields! { Profile, self, theirs, merger;
-            address: email + email_verified, phone_number + phone_number_verified;
-            claims: claims + claim_types;
-            attributes: attributes;
-            requirement: protected;
-            later: name + chosen_name, given_name, family_name, middle_name, nickname, profile, picture, website,
+            merge_address: email + email_verified, phone_number + phone_number_verified;
+            merge_claims: claims + claim_types;
+            merge_attributes: attributes;
+            true_wins: protected;
+            later_wins: name + chosen_name, given_name, family_name, middle_name, nickname, profile, picture, website,
                 gender, birthdate, zoneinfo, locale, address;
             => except sub
         }
@@ -98,7 +98,7 @@ impl Editable for Profile {
     }
 
     /// A profile is never suspended, so its merged fields stay.
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         (self.claims, self.claim_types, self.attributes) = (None, None, None);
     }
 
@@ -110,10 +110,10 @@ impl Editable for Profile {
 impl Editable for Group {
     fn merge(&mut self, theirs: &Group, merger: &mut Merger<'_>) {
         merge_fields! { Group, self, theirs, merger;
-            claims: claims + claim_types;
-            attributes: attributes;
-            requirement: protected;
-            later: description;
+            merge_claims: claims + claim_types;
+            merge_attributes: attributes;
+            true_wins: protected;
+            later_wins: description;
         }
     }
 
@@ -122,7 +122,7 @@ impl Editable for Group {
         keep_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
     }
 
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         (self.claims, self.claim_types, self.attributes) = (None, None, None);
     }
 
@@ -133,10 +133,10 @@ impl Editable for Group {
 
 impl Editable for Scope {
     fn merge(&mut self, theirs: &Scope, merger: &mut Merger<'_>) {
-        merge_fields! { Scope, self, theirs, merger; later: description; }
+        merge_fields! { Scope, self, theirs, merger; later_wins: description; }
     }
 
-    fn withhold(&mut self) {}
+    fn remove_grants(&mut self) {}
 
     fn describe(&self) -> Json {
         json!(self)
@@ -148,9 +148,9 @@ impl Editable for TrustedIssuer {
 
     fn merge(&mut self, theirs: &TrustedIssuer, merger: &mut Merger<'_>) {
         merge_fields! { TrustedIssuer, self, theirs, merger;
-            keys: issuer + jwks + jwks_uri, audience;
-            mappings: subjects;
-            less: introspected;
+            merge_credentials: issuer + jwks + jwks_uri, audience;
+            merge_grant_map: subjects;
+            lesser_wins: introspected;
         }
     }
 
@@ -160,7 +160,7 @@ impl Editable for TrustedIssuer {
         self.subjects.keys().all(|subject| same().any(|source| source.subjects.contains_key(subject)))
     }
 
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         (self.subjects, self.introspected) = Default::default();
     }
 
@@ -173,11 +173,11 @@ impl Editable for ExchangeRule {
     const NEEDS_RESOLUTION: bool = true;
 
     fn merge(&mut self, theirs: &ExchangeRule, merger: &mut Merger<'_>) {
-        merge_fields! { ExchangeRule, self, theirs, merger; grants: audience, scopes; }
+        merge_fields! { ExchangeRule, self, theirs, merger; merge_grants: audience, scopes; }
     }
 
     /// A rule without an audience is invalid, so it permits nothing.
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         self.audience.clear();
     }
 

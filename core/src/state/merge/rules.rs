@@ -1,15 +1,15 @@
-//! The rules that fields declare. Each updates our value from theirs, and ours is the later one.
+//! The rules for merging one field of two concurrent edits. Each rule updates `ours`, the later edit, from `theirs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::MergeUnit;
 
 /// The element that stands for the order of a list. No real element contains a control character.
-const ORDER: &str = "\0";
+const ORDER_ELEMENT: &str = "\0";
 
 /// Which side changed a unit.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Side {
+pub(super) enum ChangedSide {
     Ours,
     Theirs,
     Both,
@@ -25,7 +25,7 @@ pub(super) enum ConflictPolicy {
 
 /// A merge of two values in progress.
 pub(crate) struct Merger<'a> {
-    choose: &'a mut dyn FnMut(&str, MergeUnit) -> Side,
+    choose: &'a mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
     pub(super) rivals: ConflictPolicy,
     pub(super) conflicts: BTreeSet<String>,
     /// Whether a conflict has no safe result.
@@ -55,7 +55,10 @@ macro_rules! merge_fields {
 pub(super) use merge_fields;
 
 impl<'a> Merger<'a> {
-    pub(super) fn new(rivals: ConflictPolicy, choose: &'a mut dyn FnMut(&str, MergeUnit) -> Side) -> Merger<'a> {
+    pub(super) fn new(
+        rivals: ConflictPolicy,
+        choose: &'a mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
+    ) -> Merger<'a> {
         Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false, default_lifetime_s: 600 }
     }
 
@@ -67,17 +70,21 @@ impl<'a> Merger<'a> {
         ours: &mut T,
         theirs: &T,
     ) -> bool {
-        let side = if ours == theirs { Side::Ours } else { (self.choose)(field, MergeUnit::of(field, element)) };
+        let side = if ours == theirs {
+            ChangedSide::Ours
+        } else {
+            (self.choose)(field, MergeUnit::for_field(field, element))
+        };
         match side {
-            Side::Ours => {}
-            Side::Theirs => ours.clone_from(theirs),
-            Side::Both => _ = self.conflicts.insert(field.to_owned()),
+            ChangedSide::Ours => {}
+            ChangedSide::Theirs => ours.clone_from(theirs),
+            ChangedSide::Both => _ = self.conflicts.insert(field.to_owned()),
         }
-        side == Side::Both
+        side == ChangedSide::Both
     }
 
     /// The value with the greater rank is stricter.
-    pub(super) fn ranked<T: Clone + PartialEq, R: Ord>(
+    pub(super) fn merge_by_rank<T: Clone + PartialEq, R: Ord>(
         &mut self,
         field: &str,
         ours: &mut T,
@@ -90,37 +97,37 @@ impl<'a> Merger<'a> {
     }
 
     /// The field grants nothing, and the later value wins.
-    pub(super) fn later<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+    pub(super) fn later_wins<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
         self.is_contested(field, None, ours, theirs);
     }
 
-    pub(super) fn greater<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
-        self.ranked(field, ours, theirs, T::clone);
+    pub(super) fn greater_wins<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.merge_by_rank(field, ours, theirs, T::clone);
     }
 
-    pub(super) fn less<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
-        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.clone()));
+    pub(super) fn lesser_wins<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.merge_by_rank(field, ours, theirs, |value| std::cmp::Reverse(value.clone()));
     }
 
     /// A flag whose stricter value is true.
-    pub(super) fn requirement(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
-        self.ranked(field, ours, theirs, |value| *value == Some(true));
+    pub(super) fn true_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+        self.merge_by_rank(field, ours, theirs, |value| *value == Some(true));
     }
 
     /// A flag whose stricter value is false, whatever its default.
-    pub(super) fn permission(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
-        self.ranked(field, ours, theirs, |value| value.map_or(1, |is_on| if is_on { 0 } else { 2 }));
+    pub(super) fn false_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+        self.merge_by_rank(field, ours, theirs, |value| value.map_or(1, |is_on| if is_on { 0 } else { 2 }));
     }
 
     /// An optional upper bound.
-    pub(super) fn limit(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
-        self.ranked(field, ours, theirs, |value| value.map(std::cmp::Reverse));
+    pub(super) fn lower_limit_wins(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+        self.merge_by_rank(field, ours, theirs, |value| value.map(std::cmp::Reverse));
     }
 
     /// The lifetime of access tokens.
-    pub(super) fn lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+    pub(super) fn merge_lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
         let default = self.default_lifetime_s;
-        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.map_or(default, u64::from)));
+        self.merge_by_rank(field, ours, theirs, |value| std::cmp::Reverse(value.map_or(default, u64::from)));
     }
 
     /// Applies a rule without preferring their value, if that is known to be laxer.
@@ -134,12 +141,12 @@ impl<'a> Merger<'a> {
     }
 
     /// Any value is stricter than none.
-    pub(super) fn constraint(&mut self, field: &str, ours: &mut Option<String>, theirs: &Option<String>) {
-        self.ranked(field, ours, theirs, Option::is_some);
+    pub(super) fn merge_constraint(&mut self, field: &str, ours: &mut Option<String>, theirs: &Option<String>) {
+        self.merge_by_rank(field, ours, theirs, Option::is_some);
     }
 
     /// A value that affects access, but has no order. Returns true if neither side's value can be trusted.
-    pub(super) fn sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
+    pub(super) fn merge_sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
         let is_contested = self.is_contested(field, None, ours, theirs);
         if is_contested && self.rivals == ConflictPolicy::Theirs {
             ours.clone_from(theirs);
@@ -147,55 +154,60 @@ impl<'a> Merger<'a> {
         is_contested && self.rivals == ConflictPolicy::Distrust
     }
 
-    /// What authenticates a party. Rival values suspend the object.
-    pub(super) fn keys<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
-        self.has_rivals |= self.sensitive(field, ours, theirs);
+    /// Merges credentials, such as keys. Conflicting values suspend the object.
+    pub(super) fn merge_credentials<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.has_rivals |= self.merge_sensitive(field, ours, theirs);
     }
 
-    /// An address and its verification. Of rival values, the later stays, unverified.
-    pub(super) fn address(
+    /// Merges an address and its verification. If the values conflict, the later one is kept as unverified.
+    pub(super) fn merge_address(
         &mut self,
         field: &str,
         ours: &mut (Option<String>, Option<bool>),
         theirs: &(Option<String>, Option<bool>),
     ) {
-        if self.sensitive(field, ours, theirs) {
+        if self.merge_sensitive(field, ours, theirs) {
             ours.1 = ours.0.as_ref().map(|_| false);
         }
     }
 
     /// A list in which each element grants something, so that a removal wins.
-    pub(super) fn grants<L: List>(&mut self, field: &str, ours: &mut L, theirs: &L) {
-        self.elements(field, ours, theirs, false);
+    pub(super) fn merge_grants<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+        self.merge_elements(field, ours, theirs, false);
     }
 
     /// A list in which an addition wins.
-    pub(super) fn restrictions<L: List>(&mut self, field: &str, ours: &mut L, theirs: &L) {
-        self.elements(field, ours, theirs, true);
+    pub(super) fn merge_restrictions<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+        self.merge_elements(field, ours, theirs, true);
     }
 
     /// A list of grants whose absence grants everything, or the defaults.
-    pub(super) fn filter(&mut self, field: &str, ours: &mut Option<Vec<String>>, theirs: &Option<Vec<String>>) {
+    pub(super) fn merge_allowlist(
+        &mut self,
+        field: &str,
+        ours: &mut Option<Vec<String>>,
+        theirs: &Option<Vec<String>>,
+    ) {
         match (ours.as_mut(), theirs) {
-            (Some(ours), Some(theirs)) => self.grants(field, ours, theirs),
-            _ => self.ranked(field, ours, theirs, Option::is_some),
+            (Some(ours), Some(theirs)) => self.merge_grants(field, ours, theirs),
+            _ => self.merge_by_rank(field, ours, theirs, Option::is_some),
         }
     }
 
     /// A list of grants whose absence grants nothing.
-    pub(super) fn optional_grants(
+    pub(super) fn merge_optional_grants(
         &mut self,
         field: &str,
         ours: &mut Option<Vec<String>>,
         theirs: &Option<Vec<String>>,
     ) {
         let mut merged = ours.clone().unwrap_or_default();
-        self.grants(field, &mut merged, &theirs.clone().unwrap_or_default());
+        self.merge_grants(field, &mut merged, &theirs.clone().unwrap_or_default());
         *ours = (!merged.is_empty() || ours.is_some() && theirs.is_some()).then_some(merged);
     }
 
     /// A map in which each entry grants something. An entry with rival values is removed.
-    pub(super) fn mappings(
+    pub(super) fn merge_grant_map(
         &mut self,
         field: &str,
         ours: &mut BTreeMap<String, String>,
@@ -209,7 +221,7 @@ impl<'a> Merger<'a> {
         }
     }
 
-    fn elements<L: List>(&mut self, field: &str, list: &mut L, theirs: &L, addition_wins: bool) {
+    fn merge_elements<L: StringList>(&mut self, field: &str, list: &mut L, theirs: &L, addition_wins: bool) {
         if list == theirs {
             return;
         }
@@ -232,7 +244,7 @@ impl<'a> Merger<'a> {
         let [our_order, their_order] =
             [&ours, &theirs].map(|all| Vec::from_iter(all.iter().filter(|it| common.contains(it))));
         let mut order = our_order.clone();
-        self.is_contested(field, Some(ORDER), &mut order, &their_order);
+        self.is_contested(field, Some(ORDER_ELEMENT), &mut order, &their_order);
         let (first, second) = if order == our_order { (&ours, &theirs) } else { (&theirs, &ours) };
         // The other list's additions follow their predecessors, because a first element may be a default.
         let (mut merged, mut next) = (Vec::from_iter(first.iter().filter(|it| kept.contains(it))), 0);
@@ -247,7 +259,7 @@ impl<'a> Merger<'a> {
     }
 }
 
-pub(super) trait List: Clone + PartialEq + IntoIterator<Item = String> + FromIterator<String> {}
+pub(super) trait StringList: Clone + PartialEq + IntoIterator<Item = String> + FromIterator<String> {}
 
-impl List for Vec<String> {}
-impl List for BTreeSet<String> {}
+impl StringList for Vec<String> {}
+impl StringList for BTreeSet<String> {}

@@ -7,11 +7,11 @@ use serde_json::{Value as Json, json};
 use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::config::{Policies, TwoFactorScope};
-use crate::state::settings_merge::{TRUST_FLAGS, UNANIMOUS};
+use crate::state::settings_merge::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
 use crate::state::{ClusterPolicies, GeneralKey, SectionSettings, SettingValue, StoredSection};
 
 /// The keys that neither grant access nor depend on the server.
-const COSMETIC: [&str; 12] = [
+const COSMETIC_KEYS: [&str; 12] = [
     "scopes",
     "title",
     "name",
@@ -26,17 +26,17 @@ const COSMETIC: [&str; 12] = [
     "kerberos_manual",
 ];
 /// The keys that select users and their groups.
-const SELECTORS: [&str; 7] =
+const USER_SELECTION_KEYS: [&str; 7] =
     ["people", "filter", "login", "groups_claim", "groups_attribute", "groups_base", "hbac_service"];
 
-type Values = BTreeMap<String, SettingValue>;
+type SettingValues = BTreeMap<String, SettingValue>;
 
 /// Moves some keys out of both sides, merges them as one unit, and returns the result.
 fn merge_keys(
     sides: &mut [SectionSettings; 2],
     keys: &[&str],
     rule: impl FnOnce(&mut SectionSettings, &SectionSettings),
-) -> Values {
+) -> SettingValues {
     let [mut ours, theirs] = sides.each_mut().map(|side| {
         let values = keys.iter().filter_map(|key| side.values.remove_entry(*key)).collect();
         SectionSettings { values, ..SectionSettings::default() }
@@ -47,10 +47,10 @@ fn merge_keys(
 
 impl Editable for StoredSection {
     /// Cosmetic and general keys are independent. The first values of other sections may be for different servers.
-    fn initial(&self) -> Option<StoredSection> {
+    fn initial_value(&self) -> Option<StoredSection> {
         let is_general = |key: &str| GeneralKey::ALL.iter().any(|general| general.name == key);
         let is_independent =
-            self.settings.values.keys().all(|key| COSMETIC.contains(&key.as_str()) || is_general(key));
+            self.settings.values.keys().all(|key| COSMETIC_KEYS.contains(&key.as_str()) || is_general(key));
         (is_independent && self.settings.secrets.is_empty() && self.removals == 0).then(StoredSection::default)
     }
 
@@ -58,28 +58,29 @@ impl Editable for StoredSection {
     /// combined with another's password.
     fn merge(&mut self, theirs: &StoredSection, merger: &mut Merger<'_>) {
         let StoredSection { settings, original_issuer, is_removed: _, removals: _ } = self;
-        let (mut sides, mut merged) = ([settings.clone(), theirs.settings.clone()], Values::new());
-        for key in COSMETIC {
-            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later(key, ours, theirs)));
+        let (mut sides, mut merged) = ([settings.clone(), theirs.settings.clone()], SettingValues::new());
+        for key in COSMETIC_KEYS {
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later_wins(key, ours, theirs)));
         }
         for key in GeneralKey::ALL {
             merged.extend(merge_keys(&mut sides, &[key.name], |ours, theirs| {
-                merger.ranked(key.name, ours, theirs, |side| key.rank(side));
+                merger.merge_by_rank(key.name, ours, theirs, |side| key.strictness(side));
             }));
         }
-        for key in SELECTORS {
+        for key in USER_SELECTION_KEYS {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
-                merger.unless_laxer(theirs.values.is_empty(), |merger| _ = merger.sensitive(key, ours, theirs));
+                merger.unless_laxer(theirs.values.is_empty(), |merger| _ = merger.merge_sensitive(key, ours, theirs));
             }));
         }
         for (key, default, stricter) in TRUST_FLAGS {
             let rank = |side: &SectionSettings| side.flag(key).unwrap_or(default) == stricter;
-            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.ranked(key, ours, theirs, rank)));
+            merged
+                .extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.merge_by_rank(key, ours, theirs, rank)));
         }
-        for (key, keys) in UNANIMOUS {
+        for (key, keys) in KEYS_REQUIRING_AGREEMENT {
             merged.extend(merge_keys(&mut sides, keys, |ours, theirs| {
                 merger.unless_laxer(!ours.values.contains_key(key), |merger| {
-                    if merger.sensitive(key, ours, theirs) {
+                    if merger.merge_sensitive(key, ours, theirs) {
                         ours.values.remove(key);
                     }
                 });
@@ -88,7 +89,7 @@ impl Editable for StoredSection {
         for key in ["groups", "realms"] {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
                 let mut list = ours.list(key).to_vec();
-                merger.grants(key, &mut list, &theirs.list(key).to_vec());
+                merger.merge_grants(key, &mut list, &theirs.list(key).to_vec());
                 ours.set_list(key, list);
             }));
         }
@@ -96,7 +97,7 @@ impl Editable for StoredSection {
         merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
             let [mut list, other] =
                 [&*ours, theirs].map(|side| Some(side.list(key).to_vec()).filter(|it| !it.is_empty()));
-            merger.filter(key, &mut list, &other);
+            merger.merge_allowlist(key, &mut list, &other);
             match list {
                 // An empty list would allow everyone.
                 Some(list) if list.is_empty() => {
@@ -108,15 +109,15 @@ impl Editable for StoredSection {
         }));
         let [own, other] = sides;
         let mut connection = (own, original_issuer.take());
-        merger.later("connection", &mut connection, &(other, theirs.original_issuer.clone()));
+        merger.later_wins("connection", &mut connection, &(other, theirs.original_issuer.clone()));
         (*settings, *original_issuer) = connection;
         settings.values.extend(merged);
     }
 
     /// The settings stay as they are, and the provider is not offered.
-    fn withhold(&mut self) {}
+    fn remove_grants(&mut self) {}
 
-    fn identity(&self) -> Option<(u64, [u8; 16])> {
+    fn creation_identity(&self) -> Option<(u64, [u8; 16])> {
         Some((self.removals.into(), [self.is_removed.into(); 16]))
     }
 
@@ -132,16 +133,16 @@ impl Editable for StoredSection {
 }
 
 impl Editable for ClusterPolicies {
-    fn initial(&self) -> Option<ClusterPolicies> {
+    fn initial_value(&self) -> Option<ClusterPolicies> {
         Some(ClusterPolicies { policies: Policies::default(), since: BTreeMap::new(), author: None })
     }
 
     fn merge(&mut self, theirs: &ClusterPolicies, merger: &mut Merger<'_>) {
         let ClusterPolicies { policies, since, author } = self;
         merge_fields! { Policies, policies, theirs.policies, merger;
-            greater: two_factor, check_passwords, min_password_length, suspend_app_passwords, require_recent_sign_in;
-            less: two_factor_grace_days;
-            restrictions: two_factor_groups;
+            greater_wins: two_factor, check_passwords, min_password_length, suspend_app_passwords, require_recent_sign_in;
+            lesser_wins: two_factor_grace_days;
+            merge_restrictions: two_factor_groups;
         }
         let earliest = |audience: String| {
             let start = *since.get(&audience).into_iter().chain(theirs.since.get(&audience)).min()?;
@@ -152,7 +153,7 @@ impl Editable for ClusterPolicies {
     }
 
     /// Only the number of groups can be invalid, and the requirement then applies to everyone.
-    fn withhold(&mut self) {
+    fn remove_grants(&mut self) {
         (self.policies.two_factor, self.policies.two_factor_groups) = (TwoFactorScope::Everyone, Default::default());
         let start = self.since.values().max().copied().unwrap_or_default();
         self.since = self.policies.audiences().map(|audience| (audience, start)).collect();

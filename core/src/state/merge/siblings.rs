@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::history::{History, MergeUnit, UnitSet};
-use super::rules::{ConflictPolicy, Side};
-use super::{CombinedValue, Editable, changed_fields, changed_units, combine, is_usable};
+use super::history::{EditHistory, MergeUnit, UnitSet};
+use super::rules::{ChangedSide, ConflictPolicy};
+use super::{CombinedValue, Editable, changed_fields, changed_units, is_usable, merge_values};
 use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::mutants::mutate;
@@ -15,11 +15,11 @@ use crate::state::{
 };
 
 /// The concurrent values of an object, the latest last.
-pub(super) type Versions<'a> = [Sibling<&'a Value>];
+pub(super) type ConcurrentVersions<'a> = [Sibling<&'a Value>];
 
-/// What the concurrent values of a cell amount to.
+/// The result of merging the concurrent values of a cell.
 #[derive(Debug)]
-pub(in crate::state) struct Merge {
+pub(in crate::state) struct MergeResult {
     /// `None` if a value has no history. Readers then apply the rule of older builds.
     pub value: Option<Value>,
     /// The fields in which an edit was discarded.
@@ -32,31 +32,31 @@ pub(in crate::state) struct Merge {
 pub(super) struct EditableKind {
     pub collection: Collection,
     pub needs_resolution: bool,
-    pub merge: fn(&Versions<'_>) -> Option<Merge>,
-    pub stamp: fn(&Versions<'_>, &[Dot], &Value, Dot) -> Option<Value>,
-    pub prefer: fn(&Versions<'_>, &Value) -> Option<Value>,
+    pub merge: fn(&ConcurrentVersions<'_>) -> Option<MergeResult>,
+    pub stamp: fn(&ConcurrentVersions<'_>, &[Dot], &Value, Dot) -> Option<Value>,
+    pub prefer: fn(&ConcurrentVersions<'_>, &Value) -> Option<Value>,
     pub describe: fn(&Value) -> Json,
 }
 
-pub(super) const EDITABLE: &[EditableKind] = &[
-    kind::<Client>(),
-    kind::<Profile>(),
-    kind::<Group>(),
-    kind::<Scope>(),
-    kind::<TrustedIssuer>(),
-    kind::<ExchangeRule>(),
-    kind::<StoredSection>(),
-    kind::<ClusterPolicies>(),
+pub(super) const EDITABLE_KINDS: &[EditableKind] = &[
+    editable_kind_for::<Client>(),
+    editable_kind_for::<Profile>(),
+    editable_kind_for::<Group>(),
+    editable_kind_for::<Scope>(),
+    editable_kind_for::<TrustedIssuer>(),
+    editable_kind_for::<ExchangeRule>(),
+    editable_kind_for::<StoredSection>(),
+    editable_kind_for::<ClusterPolicies>(),
 ];
 
-const fn kind<T: Editable>() -> EditableKind {
+const fn editable_kind_for<T: Editable>() -> EditableKind {
     let describe: fn(&Value) -> Json = |value| value.read().map_or(Json::Null, T::describe);
     EditableKind {
         collection: T::COLLECTION,
         needs_resolution: T::NEEDS_RESOLUTION,
         merge: merge::<T>,
-        stamp: stamp::<T>,
-        prefer: prefer::<T>,
+        stamp: attach_history::<T>,
+        prefer: prefer_version::<T>,
         describe,
     }
 }
@@ -66,24 +66,28 @@ fn decode<T: Editable>(value: &Value) -> Option<T> {
     codec::from_cbor(value.raw()).ok().filter(|value: &T| value.check().is_ok())
 }
 
-fn decode_all<T: Editable>(versions: &Versions<'_>) -> Option<Vec<T>> {
+fn decode_all<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<Vec<T>> {
     versions.iter().map(|version| decode(version.value)).collect()
 }
 
 /// Merges all values, the oldest first. `None` unless each has a history.
-fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(CombinedValue<T>, History)> {
+fn merge_all<T: Editable>(
+    versions: &ConcurrentVersions<'_>,
+    values: &[T],
+) -> Option<(CombinedValue<T>, EditHistory)> {
     let single = |(version, value): (&Sibling<&Value>, &T)| {
         Some((
             CombinedValue { value: value.clone(), conflicts: BTreeSet::new(), has_rivals: false },
-            History::of(*version)?,
+            EditHistory::from_sibling(*version)?,
         ))
     };
     let all: Vec<_> = versions.iter().zip(values).map(single).collect::<Option<_>>()?;
-    let is_superseded = Vec::from_iter(all.iter().map(|(_, own)| all.iter().any(|(_, other)| other.succeeds(own))));
+    let is_superseded =
+        Vec::from_iter(all.iter().map(|(_, own)| all.iter().any(|(_, other)| other.is_recreation_of(own))));
     let mut all = Vec::from_iter(
         all.into_iter().zip(is_superseded).filter_map(|(one, is_superseded)| (!is_superseded).then_some(one)),
     );
-    all.sort_by_key(|(one, _)| one.value.identity());
+    all.sort_by_key(|(one, _)| one.value.creation_identity());
     all.into_iter().reduce(|(theirs, their_history), (ours, our_history)| {
         let mut merged = merge_pair((&ours.value, &our_history), (&theirs.value, &their_history));
         merged.conflicts.extend(theirs.conflicts);
@@ -93,36 +97,39 @@ fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(CombinedV
 }
 
 fn merge_pair<T: Editable>(
-    (ours, our_history): (&T, &History),
-    (theirs, their_history): (&T, &History),
+    (ours, our_history): (&T, &EditHistory),
+    (theirs, their_history): (&T, &EditHistory),
 ) -> CombinedValue<T> {
     let (mut by_us, mut by_them) = (our_history.unseen_by(their_history), their_history.unseen_by(our_history));
     // Creating the same object on two nodes, as one import does, changes nothing on either.
     let is_twin = !our_history.creations().is_empty() && our_history.creations() == their_history.creations();
-    if !is_twin && ours.identity() != theirs.identity() {
+    if !is_twin && ours.creation_identity() != theirs.creation_identity() {
         // Our object keeps the name. Edits of the other can only restrict it.
         by_them.0.retain(|unit| !unit.is_creation() && *unit != MergeUnit::ALL);
-        let merged = combine(ours, theirs, ConflictPolicy::Ours, &mut |_, unit| {
-            if by_them.touch(unit) { Side::Both } else { Side::Ours }
+        let merged = merge_values(ours, theirs, ConflictPolicy::Ours, &mut |_, unit| {
+            if by_them.overlaps(unit) { ChangedSide::Both } else { ChangedSide::Ours }
         });
         return CombinedValue { conflicts: changed_fields(ours, theirs), ..merged };
     }
     for units in [&mut by_us, &mut by_them] {
         units.0.retain(|unit| !(is_twin && unit.is_creation()));
     }
-    combine(ours, theirs, ConflictPolicy::Distrust, &mut |_, unit| match (by_us.touch(unit), by_them.touch(unit)) {
-        (true, false) => Side::Ours,
-        (false, true) => Side::Theirs,
-        _ => Side::Both,
+    merge_values(ours, theirs, ConflictPolicy::Distrust, &mut |_, unit| match (
+        by_us.overlaps(unit),
+        by_them.overlaps(unit),
+    ) {
+        (true, false) => ChangedSide::Ours,
+        (false, true) => ChangedSide::Theirs,
+        _ => ChangedSide::Both,
     })
 }
 
-fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
+fn merge<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<MergeResult> {
     let values = decode_all::<T>(versions).filter(|values| values.iter().any(|value| *value != values[0]))?;
     let latest = values.last()?;
     let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect();
-    let Some((merged, _)) = mutate!(LatestEditWins, fold(versions, &values), { None }) else {
-        return Some(Merge { value: None, conflicts: differences(), is_withheld: false });
+    let Some((merged, _)) = mutate!(LatestEditWins, merge_all(versions, &values), { None }) else {
+        return Some(MergeResult { value: None, conflicts: differences(), is_withheld: false });
     };
     let (CombinedValue { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);
     let is_usable = is_usable(&value, &Vec::from_iter(&values)) && Value::edit(&value, former).is_ok();
@@ -134,14 +141,14 @@ fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
         if T::NEEDS_RESOLUTION && value.check().is_err() {
             value.clone_from(latest);
         }
-        value.withhold();
+        value.remove_grants();
     }
     let value = Value::edit(&value, former).unwrap_or_else(|_| Value::from_bytes(&codec::to_cbor(&value)));
-    Some(Merge { value: Some(value), conflicts, is_withheld })
+    Some(MergeResult { value: Some(value), conflicts, is_withheld })
 }
 
 /// Merges the values that a section has had since its last removal.
-pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Option<Merge> {
+pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Option<MergeResult> {
     let is_current = |it: &Sibling<&Value>| it.value.read().is_some_and(|it: &StoredSection| it.removals == removals);
     let mut versions = Vec::from_iter(cell.siblings().filter(is_current));
     versions.sort_by_key(|version| (version.hlc, version.dot));
@@ -149,42 +156,52 @@ pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Opti
 }
 
 /// Adds the history to a new value, which the write `dot` stores in place of `versions`.
-fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, dot: Dot) -> Option<Value> {
+fn attach_history<T: Editable>(
+    versions: &ConcurrentVersions<'_>,
+    context: &[Dot],
+    value: &Value,
+    dot: Dot,
+) -> Option<Value> {
     let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
     // Keeping the merged value of a conflict is a choice too, which a concurrent resolution must not override.
-    let resolve = |(merged, history): (CombinedValue<T>, History)| {
+    let resolve = |(merged, history): (CombinedValue<T>, EditHistory)| {
         let resolved = UnitSet(
-            merged.conflicts.iter().filter(|_| merged.value == new).map(|field| MergeUnit::of(field, None)).collect(),
+            merged
+                .conflicts
+                .iter()
+                .filter(|_| merged.value == new)
+                .map(|field| MergeUnit::for_field(field, None))
+                .collect(),
         );
-        (merged.value, history.record(&resolved, dot))
+        (merged.value, history.record_write(&resolved, dot))
     };
-    let base = fold(versions, &values).map(resolve).or_else(|| {
+    let base = merge_all(versions, &values).map(resolve).or_else(|| {
         let writes = Vec::from_iter(versions.iter().map(|version| version.dot));
-        Some((values.last()?.clone(), History::new(context, MergeUnit::ALL, &writes)))
+        Some((values.last()?.clone(), EditHistory::new(context, MergeUnit::ALL, &writes)))
     });
-    let base = base.or_else(|| Some((new.initial().filter(|_| context.is_empty())?, History::default())));
-    let history = match base.filter(|(base, _)| base.identity() == new.identity()) {
-        Some((base, history)) => history.record(&changed_units(&base, &new), dot),
+    let base = base.or_else(|| Some((new.initial_value().filter(|_| context.is_empty())?, EditHistory::default())));
+    let history = match base.filter(|(base, _)| base.creation_identity() == new.creation_identity()) {
+        Some((base, history)) => history.record_write(&changed_units(&base, &new), dot),
         // The removal left no history, so this write also stands for it.
-        None if new.initial().is_some() => History::new(context, MergeUnit::ALL, &[dot]),
+        None if new.initial_value().is_some() => EditHistory::new(context, MergeUnit::ALL, &[dot]),
         None => {
             new.clear_identity();
-            History::new(context, MergeUnit::creation(&codec::to_cbor(&new)), &[dot])
+            EditHistory::new(context, MergeUnit::creation(&codec::to_cbor(&new)), &[dot])
         }
     };
-    Some(history.attach(value, dot))
+    Some(history.attach_to(value, dot))
 }
 
 /// One version, with every merged field that neither conflicts nor makes it unsafe.
-fn prefer<T: Editable>(versions: &Versions<'_>, version: &Value) -> Option<Value> {
+fn prefer_version<T: Editable>(versions: &ConcurrentVersions<'_>, version: &Value) -> Option<Value> {
     let (values, mut result) = (decode_all::<T>(versions)?, decode::<T>(version)?);
-    let (merged, _) = fold(versions, &values)?;
+    let (merged, _) = merge_all(versions, &values)?;
     let fields = &changed_fields(&result, &merged.value) - &merged.conflicts;
     // A field may become safe only after another one.
     for next in fields.iter().chain(&fields) {
-        let mut choose = |field: &str, _| if field == next { Side::Theirs } else { Side::Ours };
+        let mut choose = |field: &str, _| if field == next { ChangedSide::Theirs } else { ChangedSide::Ours };
         let CombinedValue { value, has_rivals, .. } =
-            combine(&result, &merged.value, ConflictPolicy::Ours, &mut choose);
+            merge_values(&result, &merged.value, ConflictPolicy::Ours, &mut choose);
         if !has_rivals && is_usable(&value, &Vec::from_iter(&values)) {
             result = value;
         }

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use super::hook::TxtRecord;
 use super::schedule;
-use crate::crypto::identity::write_over;
+use crate::crypto::identity::write_atomically;
 
 /// The contents of the file.
 #[derive(Default, Serialize, Deserialize)]
@@ -74,7 +74,8 @@ impl AccountFile {
 
     pub fn write(&self, path: &Path) -> Result<(), String> {
         let bytes = Zeroizing::new(serde_json::to_vec_pretty(self).map_err(|e| e.to_string())?);
-        write_over(path, &bytes, 0o600).map_err(|problem| format!("cannot write the ACME account file: {problem}"))
+        write_atomically(path, &bytes, 0o600)
+            .map_err(|problem| format!("cannot write the ACME account file: {problem}"))
     }
 
     /// Discards the order and the `Retry-After` for other names. CAs limit certificates per set of names.
@@ -95,7 +96,7 @@ impl AccountFile {
     /// The earliest time at which the CA's limits allow an order. Times that were recorded by a clock that ran ahead
     /// are ignored.
     pub fn earliest_order(&self, now: Wall) -> Wall {
-        let limits = [Wall(self.retry_after_ms), schedule::after_validations(&self.failed_validations_ms)];
+        let limits = [Wall(self.retry_after_ms), schedule::next_validation_time(&self.failed_validations_ms)];
         limits.into_iter().filter(|at| *at <= now.after(schedule::MAX_RETRY_AFTER)).max().unwrap_or(Wall(0))
     }
 }

@@ -18,13 +18,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The query: all open challenges of the sender. It replaces the sender's previous announcement.
 #[derive(Serialize, Deserialize)]
-pub struct Announcement {
+pub struct ChallengeAnnouncement {
     pub challenges: Vec<Challenge>,
 }
 
 /// Makes all reachable members answer these challenges, waiting while another member is being validated. Returns the
 /// names of the members that will not answer.
-pub(super) async fn publish(
+pub(super) async fn publish_challenges(
     state: &AcmeState,
     members: &Arc<PeerQueryClient>,
     challenges: &[Challenge],
@@ -35,7 +35,7 @@ pub(super) async fn publish(
         if let Some(missing) = send(state, members, challenges).await? {
             return Ok(missing);
         }
-        withdraw(state, members).await;
+        withdraw_challenges(state, members).await;
         // Two members may each have locked some of the nodes. A random pause lets one of them go first.
         let random = crypto::production().bytes::<1>()[0];
         sleep(Duration::from_millis(500 + 16 * u64::from(random))).await;
@@ -44,7 +44,7 @@ pub(super) async fn publish(
 }
 
 /// Withdraws this node's challenges. On members that are unreachable, they expire.
-pub(super) async fn withdraw(state: &AcmeState, members: &Arc<PeerQueryClient>) {
+pub(super) async fn withdraw_challenges(state: &AcmeState, members: &Arc<PeerQueryClient>) {
     if let Err(problem) = send(state, members, &[]).await {
         tracing::warn!(problem, "cannot withdraw the ACME challenges");
     }
@@ -57,15 +57,15 @@ async fn send(
     challenges: &[Challenge],
 ) -> Result<Option<Vec<String>>, String> {
     let view = members.view();
-    if state.accept(view.identity.node, challenges.to_vec())? == AnnounceOutcome::Busy {
+    if state.accept_challenges(view.identity.node, challenges.to_vec())? == AnnounceOutcome::Busy {
         return Ok(None);
     }
     let question =
-        serde_json::to_vec(&Announcement { challenges: challenges.to_vec() }).map_err(|e| e.to_string())?;
+        serde_json::to_vec(&ChallengeAnnouncement { challenges: challenges.to_vec() }).map_err(|e| e.to_string())?;
     let ask = |member| {
         let (members, question) = (members.clone(), question.clone());
         async move {
-            let answer = match timeout(TIMEOUT, members.ask(member, QUERY_KIND, &question)).await {
+            let answer = match timeout(TIMEOUT, members.send_query(member, QUERY_KIND, &question)).await {
                 Ok(Ok(bytes)) => serde_json::from_slice::<AnnounceOutcome>(&bytes).map_err(|e| e.to_string()),
                 Ok(Err(silence)) => Err(silence.to_string()),
                 Err(_) => Err("the query timed out".to_owned()),
@@ -74,7 +74,7 @@ async fn send(
         }
     };
     let mut missing = Vec::new();
-    for (member, answer) in members.others().into_iter().map(ask).collect::<JoinSet<_>>().join_all().await {
+    for (member, answer) in members.other_members().into_iter().map(ask).collect::<JoinSet<_>>().join_all().await {
         match answer {
             Ok(AnnounceOutcome::Busy) => return Ok(None),
             Err(problem) if !challenges.is_empty() => {

@@ -29,14 +29,14 @@ const MAX_DETAIL_CHARS: usize = 500;
 
 /// The configured CA.
 pub struct AcmeCa {
-    orders: Transport,
-    renewal_info: Transport,
+    orders: AcmeTransport,
+    renewal_info: AcmeTransport,
     binding: Option<ExternalAccountKey>,
 }
 
 /// Why the CA is contacted. Each purpose has its own `Retry-After`, so that optional requests cannot delay an order.
 #[derive(Clone, Copy)]
-pub(super) enum Purpose {
+pub(super) enum RequestPurpose {
     Order,
     RenewalInfo,
 }
@@ -47,7 +47,7 @@ pub(super) enum Purpose {
 struct UnexpectedStatus(StatusCode);
 
 #[derive(Clone)]
-struct Transport {
+struct AcmeTransport {
     client: Arc<ServiceClient>,
     /// The end of the latest `Retry-After` in an error response, in Unix milliseconds. `instant-acme` drops the header.
     retry_after_ms: Arc<AtomicU64>,
@@ -58,37 +58,37 @@ impl AcmeCa {
     ///
     /// # Errors
     /// A message that names the option, the file and the problem.
-    pub fn of(settings: &Settings) -> Result<AcmeCa, String> {
+    pub fn from_settings(settings: &Settings) -> Result<AcmeCa, String> {
         let trust = tls::for_acme(settings.acme.ca.as_deref()).map_err(|e| e.to_string())?;
         let binding = settings.acme.eab_secret_file.as_ref().map(|path| {
             let invalid = |problem: &str| format!("acme.eab_secret_file: {}: {problem}", path.display());
-            let text = secret_text::read(path, MAX_SECRET_BYTES).map_err(|flaw| invalid(&flaw.to_string()))?;
+            let text = secret_text::read(path, MAX_SECRET_BYTES).map_err(|error| invalid(&error.to_string()))?;
             let unpadded = text.trim_ascii().split(|byte| *byte == b'=').next().unwrap_or_default();
             let key = URL_SAFE_NO_PAD.decode(unpadded).ok().filter(|key| !key.is_empty()).map(Zeroizing::new);
             let key = key.ok_or_else(|| invalid("does not contain a base64url-encoded HMAC key"))?;
             Ok::<_, String>(ExternalAccountKey::new(settings.acme.eab_key_id.clone(), &key))
         });
         let client = Arc::new(ServiceClient::new(trust, &settings.proxies));
-        let transport = || Transport { client: client.clone(), retry_after_ms: Arc::default() };
+        let transport = || AcmeTransport { client: client.clone(), retry_after_ms: Arc::default() };
         Ok(AcmeCa { orders: transport(), renewal_info: transport(), binding: binding.transpose()? })
     }
 
-    fn transport(&self, purpose: Purpose) -> &Transport {
+    fn transport(&self, purpose: RequestPurpose) -> &AcmeTransport {
         match purpose {
-            Purpose::Order => &self.orders,
-            Purpose::RenewalInfo => &self.renewal_info,
+            RequestPurpose::Order => &self.orders,
+            RequestPurpose::RenewalInfo => &self.renewal_info,
         }
     }
 
     /// The time before which the CA asked not to be contacted.
-    pub(super) fn retry_after(&self, purpose: Purpose) -> Wall {
+    pub(super) fn retry_after(&self, purpose: RequestPurpose) -> Wall {
         Wall(self.transport(purpose).retry_after_ms.load(Ordering::Relaxed))
     }
 
     /// Opens the stored account, or registers and stores a new one.
-    pub(super) async fn account(
+    pub(super) async fn open_account(
         &self,
-        purpose: Purpose,
+        purpose: RequestPurpose,
         settings: &Settings,
         file: &mut AccountFile,
     ) -> Result<Account, Error> {
@@ -103,7 +103,10 @@ impl AcmeCa {
                 return Ok(account);
             }
             if let Err(error) = account.update_contacts(&contact).await {
-                tracing::warn!(problem = explain(&error), "cannot update the contact address of the ACME account");
+                tracing::warn!(
+                    problem = describe_error(&error),
+                    "cannot update the contact address of the ACME account"
+                );
                 return Ok(account);
             }
             account
@@ -116,22 +119,22 @@ impl AcmeCa {
             account
         };
         file.contact.clone_from(&acme.contact);
-        file.write(&settings.acme_account_file()).map_err(other)?;
+        file.write(&settings.acme_account_file()).map_err(other_error)?;
         Ok(account)
     }
 }
 
-impl HttpClient for Transport {
+impl HttpClient for AcmeTransport {
     fn request(&self, request: Request<BodyWrapper<Bytes>>) -> BoxFuture<Result<BytesResponse, Error>> {
-        let Transport { client, retry_after_ms } = self.clone();
+        let AcmeTransport { client, retry_after_ms } = self.clone();
         Box::pin(async move {
             let (head, body) = request.into_parts();
             if head.uri.scheme_str() != Some("https") {
-                return Err(other("the CA returned a URL that does not use HTTPS"));
+                return Err(other_error("the CA returned a URL that does not use HTTPS"));
             }
             let (is_get, Ok(body)) = (head.method == Method::GET, body.collect().await);
             let response = client.send(Request::from_parts(head, Full::new(body.to_bytes()))).await;
-            let response = response.map_err(|problem| other(format!("cannot reach the CA: {problem}")))?;
+            let response = response.map_err(|problem| other_error(format!("cannot reach the CA: {problem}")))?;
             let (mut parts, body) = response.into_parts();
             let status = parts.status;
             if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
@@ -169,7 +172,7 @@ fn retry_time(value: &HeaderValue, now: Wall) -> Option<Wall> {
 }
 
 /// An error with this message.
-pub(super) fn other(message: impl Into<String>) -> Error {
+pub(super) fn other_error(message: impl Into<String>) -> Error {
     Error::Other(message.into().into())
 }
 
@@ -197,7 +200,7 @@ pub(super) fn is_permanent(error: &Error) -> bool {
 }
 
 /// An error as a message for the operator.
-pub(super) fn explain(error: &Error) -> String {
+pub(super) fn describe_error(error: &Error) -> String {
     let problem = match error {
         Error::Api(problem) => problem,
         Error::Json(_) => return "the response is not valid ACME: check acme.directory".to_owned(),

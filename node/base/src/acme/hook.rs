@@ -30,7 +30,7 @@ impl Drop for ProcessGroup {
 }
 
 /// Calls the hook with `present` or `cleanup`. Its output is discarded, because it may contain API credentials.
-pub(super) async fn call(settings: &Settings, action: &str, record: &TxtRecord) -> Result<(), String> {
+pub(super) async fn run_hook(settings: &Settings, action: &str, record: &TxtRecord) -> Result<(), String> {
     let (program, arguments) = settings.acme.dns_hook.split_first().ok_or("acme.dns_hook is not set")?;
     let file = std::path::absolute(&settings.file).map_err(|e| e.to_string())?;
     let home = file.parent().unwrap_or(Path::new("/"));
@@ -75,7 +75,7 @@ mod tests {
             settings.file = "symbolon.toml".into();
             settings.acme.dns_hook = ["sh", "-c", script, "hook"].map(String::from).into();
             settings.acme.dns_hook_timeout = Duration::from_millis(timeout_ms);
-            assert_eq!(call(&settings, "present", &record).await.is_ok(), succeeds, "{script}");
+            assert_eq!(run_hook(&settings, "present", &record).await.is_ok(), succeeds, "{script}");
         }
     }
 }

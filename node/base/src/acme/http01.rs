@@ -15,7 +15,7 @@ use crate::ports::BoxFuture;
 
 /// The maximum number of concurrent connections to `acme.http_listen`.
 pub const HTTP01_CONNECTIONS: usize = 32;
-const PREFIX: &str = "/.well-known/acme-challenge/";
+const CHALLENGE_PATH_PREFIX: &str = "/.well-known/acme-challenge/";
 
 /// Answers requests on `acme.http_listen`.
 pub struct Http01Responder(pub Arc<AcmeState>);
@@ -25,7 +25,7 @@ impl Http01Responder {
         if ![Method::GET, Method::HEAD].contains(request.method()) {
             return (StatusCode::METHOD_NOT_ALLOWED, [("allow", "GET, HEAD")]).into_response();
         }
-        let Some(token) = request.uri().path().strip_prefix(PREFIX) else {
+        let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH_PREFIX) else {
             let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
             let target = if target.starts_with('/') { target } else { "/" };
             return Redirect::temporary(&(origin_of(&self.0.settings.issuer) + target)).into_response();

@@ -12,9 +12,13 @@ mod renewer;
 mod schedule;
 mod section;
 
-pub use announce::{Announcement, QUERY_KIND};
+pub use announce::{ChallengeAnnouncement, QUERY_KIND};
 pub use ca::AcmeCa;
 pub use http01::{HTTP01_CONNECTIONS, Http01Responder};
 pub use peers::{READINESS_QUERY, watch_peers};
 pub use renewer::Renewer;
 pub use section::AcmeSection;
+
+// Released names.
+#[doc(hidden)]
+pub use self::ChallengeAnnouncement as Announcement;

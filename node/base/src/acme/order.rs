@@ -1,4 +1,4 @@
-//! One order, from its creation through the validation of its names to the certificate.
+//! Runs one ACME order: creates it, has its domain names validated, and downloads the certificate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 use super::account_file::{AccountFile, PendingOrder};
 use super::announce;
-use super::ca::{AcmeCa, Purpose, explain, is_permanent, other, problem_type};
+use super::ca::{AcmeCa, RequestPurpose, describe_error, is_permanent, other_error, problem_type};
 use super::hook::{self, TxtRecord};
 use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
@@ -37,33 +37,35 @@ pub(super) struct CompletedOrder {
 }
 
 /// What an order needs.
-pub(super) struct Attempt<'a> {
+pub(super) struct OrderAttempt<'a> {
     pub state: &'a AcmeState,
     pub members: &'a Arc<PeerQueryClient>,
     pub ca: &'a AcmeCa,
     pub file: &'a mut AccountFile,
 }
 
-impl Attempt<'_> {
+impl OrderAttempt<'_> {
     /// Resumes the pending order, or else orders a certificate for a new key.
     pub async fn run(mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<CompletedOrder, Error> {
         let settings = &self.state.settings;
-        if let Some(obstacle) = settings.acme.obstacle() {
-            return Err(other(obstacle));
+        if let Some(obstacle) = settings.acme.blocking_problem() {
+            return Err(other_error(obstacle));
         }
         // A node that cannot store a certificate would use up the CA's rate limit by ordering at each start.
-        self.file.write(&settings.acme_account_file()).map_err(other)?;
-        let account = self.ca.account(Purpose::Order, settings, self.file).await?;
+        self.file.write(&settings.acme_account_file()).map_err(other_error)?;
+        let account = self.ca.open_account(RequestPurpose::Order, settings, self.file).await?;
         if let Some(pending) = self.file.pending.clone() {
             tracing::info!(order = pending.url, "resuming an ACME order");
-            return self.finish(account.order(pending.url.clone()).await, &pending).await;
+            return self.complete_order(account.order(pending.url.clone()).await, &pending).await;
         }
         let mut order = self.create(&account, replaces).await?;
         if order.state().status == OrderStatus::Pending {
             let outcome = self.validate(&mut order).await;
             match settings.acme.challenge {
                 ChallengeKind::Dns => remove_records(settings, self.file).await,
-                ChallengeKind::Http | ChallengeKind::TlsAlpn => announce::withdraw(self.state, self.members).await,
+                ChallengeKind::Http | ChallengeKind::TlsAlpn => {
+                    announce::withdraw_challenges(self.state, self.members).await
+                }
             }
             outcome?;
         }
@@ -75,15 +77,19 @@ impl Attempt<'_> {
         };
         // The CA counts a certificate against its limits even if the response is lost, so the key is stored first.
         self.file.pending = Some(pending.clone());
-        self.file.write(&settings.acme_account_file()).map_err(other)?;
-        self.finish(Ok(order), &pending).await
+        self.file.write(&settings.acme_account_file()).map_err(other_error)?;
+        self.complete_order(Ok(order), &pending).await
     }
 
     /// Completes the pending order. After a transient error it stays pending, for the next attempt.
-    async fn finish(&mut self, order: Result<Order, Error>, pending: &PendingOrder) -> Result<CompletedOrder, Error> {
+    async fn complete_order(
+        &mut self,
+        order: Result<Order, Error>,
+        pending: &PendingOrder,
+    ) -> Result<CompletedOrder, Error> {
         let (outcome, is_invalid) = match order {
             Ok(mut order) => {
-                let outcome = download(&mut order, &pending.key, &self.state.settings.acme.names).await;
+                let outcome = download_certificate(&mut order, &pending.key, &self.state.settings.acme.names).await;
                 (outcome, matches!(order.state().status, OrderStatus::Invalid | OrderStatus::Pending))
             }
             Err(error) => (Err(error), false),
@@ -107,10 +113,10 @@ impl Attempt<'_> {
             match account.new_order(&request().replaces(previous)).await {
                 Ok(order) => return Ok(order),
                 Err(error) if problem_type(&error) == Some("rateLimited") => return Err(error),
-                Err(error) if self.ca.retry_after(Purpose::Order) > self.members.now() => return Err(error),
+                Err(error) if self.ca.retry_after(RequestPurpose::Order) > self.members.now() => return Err(error),
                 // After a restore, for example, the certificate was already replaced.
                 Err(error) => tracing::info!(
-                    problem = explain(&error),
+                    problem = describe_error(&error),
                     "cannot order a replacement for the ACME certificate; ordering a new one"
                 ),
             }
@@ -121,12 +127,12 @@ impl Attempt<'_> {
     /// Publishes the responses to all pending challenges, and waits for the CA's verdict.
     async fn validate(&mut self, order: &mut Order) -> Result<(), Error> {
         let kind = self.state.settings.acme.challenge;
-        let (challenges, records) = self.responses(order).await?;
+        let (challenges, records) = self.challenge_responses(order).await?;
         let missing = match kind {
             ChallengeKind::Dns => self.add_records(records).await.map(|()| Vec::new()),
-            _ => announce::publish(self.state, self.members, &challenges).await,
+            _ => announce::publish_challenges(self.state, self.members, &challenges).await,
         };
-        let missing = missing.map_err(other)?;
+        let missing = missing.map_err(other_error)?;
         let Err(error) = request_validation(order, kind).await else { return Ok(()) };
         // These errors concern a request to the CA, not the CA's connection to the cluster.
         if let None | Some("badNonce" | "rateLimited" | "serverInternal" | "accountDoesNotExist") =
@@ -144,15 +150,15 @@ impl Attempt<'_> {
             true => String::new(),
             false => format!("; these members did not accept the challenge: {}", missing.join(", ")),
         };
-        Err(other(format!("validation failed: {}; {remedy}{missing}", explain(&error))))
+        Err(other_error(format!("validation failed: {}; {remedy}{missing}", describe_error(&error))))
     }
 
     /// The response to each pending authorization, as a challenge to announce and as a TXT record.
-    async fn responses(&self, order: &mut Order) -> Result<(Vec<Challenge>, Vec<TxtRecord>), Error> {
+    async fn challenge_responses(&self, order: &mut Order) -> Result<(Vec<Challenge>, Vec<TxtRecord>), Error> {
         let acme = &self.state.settings.acme;
         let (mut challenges, mut records) = (Vec::new(), Vec::new());
         if order.state().authorizations.len() > acme.names.len() {
-            return Err(other("the CA requested more validations than the order has names"));
+            return Err(other_error("the CA requested more validations than the order has names"));
         }
         let mut authorizations = order.authorizations();
         while let Some(mut authorization) = authorizations.next().await.transpose()? {
@@ -162,9 +168,10 @@ impl Attempt<'_> {
             // The name is passed to the hook, so it must be one of the configured names.
             let name = authorization.identifier().to_string();
             if !acme.names.contains(&name) {
-                return Err(other("the CA requested validation of a name that is not in the order"));
+                return Err(other_error("the CA requested validation of a name that is not in the order"));
             }
-            let unsupported = || other(format!("the CA does not offer acme.challenge for {name}: choose another"));
+            let unsupported =
+                || other_error(format!("the CA does not offer acme.challenge for {name}: choose another"));
             let response = authorization.challenge(challenge_type(acme.challenge)).ok_or_else(unsupported)?;
             let response = response.key_authorization();
             let record_name = format!("_acme-challenge.{}.", name.trim_start_matches("*."));
@@ -181,7 +188,7 @@ impl Attempt<'_> {
             // If the node stops during the validation, its next start removes the record.
             self.file.records.push(record.clone());
             self.file.write(&settings.acme_account_file())?;
-            hook::call(settings, "present", &record).await?;
+            hook::run_hook(settings, "present", &record).await?;
         }
         tokio::time::sleep(settings.acme.dns_wait).await;
         Ok(())
@@ -198,11 +205,11 @@ fn check_profile(account: &Account, profile: &str) -> Result<(), Error> {
     offered.sort_unstable();
     offered.truncate(MAX_LISTED_PROFILES);
     let choices = if offered.is_empty() { String::new() } else { format!(", or choose from {}", offered.join(", ")) };
-    Err(other(format!("the CA does not offer the profile {profile}: remove acme.profile{choices}")))
+    Err(other_error(format!("the CA does not offer the profile {profile}: remove acme.profile{choices}")))
 }
 
 /// Finalizes an order unless an earlier attempt did, and waits for its certificate.
-async fn download(order: &mut Order, key_pem: &str, names: &[String]) -> Result<CompletedOrder, Error> {
+async fn download_certificate(order: &mut Order, key_pem: &str, names: &[String]) -> Result<CompletedOrder, Error> {
     if order.state().status == OrderStatus::Ready {
         let key = KeyPair::from_pem(key_pem).map_err(request_failed)?;
         let mut params = CertificateParams::new(names).map_err(request_failed)?;
@@ -213,13 +220,13 @@ async fn download(order: &mut Order, key_pem: &str, names: &[String]) -> Result<
     let pem = Zeroizing::new([key_pem, &chain].concat());
     let certificate = AcmeCertificate::parse(pem.as_bytes());
     Ok(CompletedOrder {
-        certificate: certificate.map_err(|problem| other(format!("the CA's response {problem}")))?,
+        certificate: certificate.map_err(|problem| other_error(format!("the CA's response {problem}")))?,
         pem,
     })
 }
 
 fn request_failed(problem: rcgen::Error) -> Error {
-    other(format!("cannot create the certificate request: {problem}"))
+    other_error(format!("cannot create the certificate request: {problem}"))
 }
 
 /// Asks the CA to validate all pending authorizations, and returns the cause if one of them fails.
@@ -234,7 +241,7 @@ async fn request_validation(order: &mut Order, kind: ChallengeKind) -> Result<()
     }
     let error = match order.poll_ready(&POLLING).await {
         Ok(OrderStatus::Ready) => return Ok(()),
-        Ok(_) => other("the CA marked the order as invalid"),
+        Ok(_) => other_error("the CA marked the order as invalid"),
         Err(error @ Error::Api(_)) => error,
         Err(error) => return Err(error),
     };
@@ -251,7 +258,7 @@ async fn request_validation(order: &mut Order, kind: ChallengeKind) -> Result<()
 /// Removes the TXT records that this node created. A failure leaves a harmless record behind, and is only logged.
 pub(super) async fn remove_records(settings: &Settings, file: &mut AccountFile) {
     while let Some(record) = file.records.last() {
-        if let Err(problem) = hook::call(settings, "cleanup", record).await {
+        if let Err(problem) = hook::run_hook(settings, "cleanup", record).await {
             tracing::warn!(name = record.name, value = record.value, problem, "cannot remove an ACME TXT record");
         }
         file.records.pop();

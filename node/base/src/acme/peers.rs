@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::members::PeerQueryClient;
 use crate::pki::tls::{AcmeState, ServerTls};
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The kind of the query for a member's readiness.
 pub const READINESS_QUERY: &str = "readiness";
@@ -49,7 +49,7 @@ pub async fn watch_peers(
     };
     tokio::select! {
         biased;
-        () = stopped(&mut stop) => {}
+        () = wait_for_stop(&mut stop) => {}
         () = work => {}
     }
 }
@@ -59,12 +59,12 @@ async fn find_substitute(members: &Arc<PeerQueryClient>) -> Option<String> {
     let ask = |peer| {
         let members = members.clone();
         async move {
-            let response = timeout(TIMEOUT, members.ask(peer, READINESS_QUERY, &[])).await.ok()?.ok()?;
+            let response = timeout(TIMEOUT, members.send_query(peer, READINESS_QUERY, &[])).await.ok()?.ok()?;
             let report: PeerReport = serde_json::from_slice(&response).ok()?;
             (report.ready && report.trusted_certificate).then_some(peer)
         }
     };
-    let mut queries: JoinSet<_> = members.others().into_iter().map(ask).collect();
+    let mut queries: JoinSet<_> = members.other_members().into_iter().map(ask).collect();
     while let Some(outcome) = queries.join_next().await {
         if let Ok(Some(peer)) = outcome {
             // Aborting the other queries would close their connections.

@@ -14,14 +14,14 @@ use x509_cert::ext::pkix::AuthorityKeyIdentifier;
 use zeroize::Zeroizing;
 
 use super::account_file::AccountFile;
-use super::ca::{AcmeCa, Purpose, explain, other, problem_type};
-use super::order::{Attempt, CompletedOrder, remove_records};
+use super::ca::{AcmeCa, RequestPurpose, describe_error, other_error, problem_type};
+use super::order::{CompletedOrder, OrderAttempt, remove_records};
 use super::schedule;
 use crate::cluster::members::PeerQueryClient;
-use crate::crypto::identity::write_over;
+use crate::crypto::identity::write_atomically;
 use crate::formats::date::date_time;
 use crate::pki::tls::{AcmeCertificate, AcmeState};
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The longest sleep, so that the task notices when the wall clock jumps.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
@@ -55,9 +55,9 @@ impl Renewer {
     pub fn new(state: Arc<AcmeState>, members: Arc<PeerQueryClient>, ca: AcmeCa) -> Renewer {
         let file = Renewer::read_file(&state);
         let own = members.view().identity.node;
-        let rank = members.others().into_iter().filter(|member| *member < own).count();
+        let rank = members.other_members().into_iter().filter(|member| *member < own).count();
         let grace = if file.is_unread { READ_GRACE } else { Duration::ZERO };
-        let paused_until = members.now().after(schedule::stagger(rank).max(grace));
+        let paused_until = members.now().after(schedule::first_order_delay(rank).max(grace));
         Renewer {
             state,
             members,
@@ -100,21 +100,21 @@ impl Renewer {
         let work = async {
             remove_records(&self.state.settings, &mut self.file).await;
             loop {
-                self.step().await;
+                self.order_or_sleep().await;
             }
         };
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => {}
+            () = wait_for_stop(&mut stop) => {}
             () = work => {}
         }
     }
 
     /// Orders a certificate if one is due, and otherwise sleeps.
-    async fn step(&mut self) {
-        self.store();
+    async fn order_or_sleep(&mut self) {
+        self.persist_certificate();
         self.retry_reads();
-        let current = self.current();
+        let current = self.current_certificate();
         // Fetching the window would register a new account, and overwrite the unread one.
         if let Some(certificate) = current.as_ref().filter(|_| !self.file.is_unread) {
             self.refresh_window(certificate).await;
@@ -132,7 +132,7 @@ impl Renewer {
             self.state.status().failure.get_or_insert_with(|| "waiting for the CA's rate limit".to_owned());
         }
         if next <= now {
-            return self.order(current.as_deref()).await;
+            return self.attempt_order(current.as_deref()).await;
         }
         if tokio::time::timeout(next.distance(now).min(MAX_SLEEP), self.state.wake.notified()).await.is_ok() {
             (self.paused_until, self.next_info, self.failures) = (Wall(0), Wall(0), 0);
@@ -140,7 +140,7 @@ impl Renewer {
     }
 
     /// The served certificate, unless the configuration now asks for other names, another CA or another profile.
-    fn current(&self) -> Option<Arc<AcmeCertificate>> {
+    fn current_certificate(&self) -> Option<Arc<AcmeCertificate>> {
         let acme = &self.state.settings.acme;
         let is_same_kind = self
             .file
@@ -153,12 +153,18 @@ impl Renewer {
     /// Fetches the CA's renewal information (ARI) when it is time to.
     async fn refresh_window(&mut self, certificate: &AcmeCertificate) {
         let now = self.members.now();
-        if now < self.next_info.max(self.ca.retry_after(Purpose::RenewalInfo)) || now >= certificate.judged.ends() {
+        if now < self.next_info.max(self.ca.retry_after(RequestPurpose::RenewalInfo))
+            || now >= certificate.judged.expires_at()
+        {
             return;
         }
         let fetched = async {
-            let id = identifier(certificate).ok_or(Error::Unsupported("certificate identifiers"))?;
-            self.ca.account(Purpose::RenewalInfo, &self.state.settings, &mut self.file).await?.renewal_info(&id).await
+            let id = ari_identifier(certificate).ok_or(Error::Unsupported("certificate identifiers"))?;
+            self.ca
+                .open_account(RequestPurpose::RenewalInfo, &self.state.settings, &mut self.file)
+                .await?
+                .renewal_info(&id)
+                .await
         };
         let interval = match fetched.await {
             Ok((info, interval)) => {
@@ -173,7 +179,7 @@ impl Renewer {
             }
             Err(Error::Unsupported(_)) => MAX_INFO_INTERVAL,
             Err(error) => {
-                tracing::info!(problem = explain(&error), "cannot fetch ACME renewal information; will retry");
+                tracing::info!(problem = describe_error(&error), "cannot fetch ACME renewal information; will retry");
                 INFO_RETRY
             }
         };
@@ -181,21 +187,22 @@ impl Renewer {
     }
 
     /// Makes one attempt, and plans the next.
-    async fn order(&mut self, current: Option<&AcmeCertificate>) {
+    async fn attempt_order(&mut self, current: Option<&AcmeCertificate>) {
         let state = self.state.clone();
         let (names, directory) = (state.settings.acme.names.join(", "), &state.settings.acme.directory);
         tracing::info!(names, directory, "ordering an ACME certificate");
         // A new account is better than an expired certificate.
         self.file.is_unread = false;
-        let attempt = Attempt { state: &state, members: &self.members, ca: &self.ca, file: &mut self.file };
-        let outcome = attempt.run(current.and_then(identifier)).await.and_then(|issued| self.install(issued));
+        let attempt = OrderAttempt { state: &state, members: &self.members, ca: &self.ca, file: &mut self.file };
+        let outcome =
+            attempt.run(current.and_then(ari_identifier)).await.and_then(|issued| self.install_certificate(issued));
         let now = self.members.now();
         let lifetime = |validity: Range<Wall>| validity.end.distance(validity.start);
         match outcome {
             Ok(validity) => {
                 tracing::info!(names, expires = date_time(validity.end), "obtained an ACME certificate");
                 (self.failures, self.window, self.next_info) = (0, None, Wall(0));
-                self.paused_until = now.after(schedule::rest(lifetime(validity)));
+                self.paused_until = now.after(schedule::delay_after_success(lifetime(validity)));
                 let mut status = state.status();
                 (status.failure, status.issued) = (None, status.issued + 1);
             }
@@ -207,7 +214,7 @@ impl Renewer {
                 let lifetime = current.map(|certificate| lifetime(certificate.judged.validity()));
                 self.paused_until = now.after(schedule::backoff(self.failures, lifetime));
                 self.file.retry_after_ms = self.retry_after(&error, now).0;
-                let (problem, next) = (explain(&error), self.paused_until.max(self.file.earliest_order(now)));
+                let (problem, next) = (describe_error(&error), self.paused_until.max(self.file.earliest_order(now)));
                 tracing::warn!(
                     names,
                     problem,
@@ -228,37 +235,40 @@ impl Renewer {
         let wait = match error {
             Error::Timeout(Some(at)) => at.saturating_duration_since(tokio::time::Instant::now().into_std()),
             // Without a header, an hour outlasts the short rate limits.
-            _ if problem_type(error) == Some("rateLimited") && self.ca.retry_after(Purpose::Order) <= now => {
+            _ if problem_type(error) == Some("rateLimited") && self.ca.retry_after(RequestPurpose::Order) <= now => {
                 INFO_RETRY
             }
-            _ => return self.ca.retry_after(Purpose::Order),
+            _ => return self.ca.retry_after(RequestPurpose::Order),
         };
         now.after(wait)
     }
 
     /// Checks, stores and serves a new key and certificate. Returns the certificate's validity period.
-    fn install(&mut self, CompletedOrder { certificate, pem }: CompletedOrder) -> Result<Range<Wall>, Error> {
+    fn install_certificate(
+        &mut self,
+        CompletedOrder { certificate, pem }: CompletedOrder,
+    ) -> Result<Range<Wall>, Error> {
         let settings = &self.state.settings;
         let validity = certificate.judged.validity();
         if !certificate.has_names(&settings.acme.names) {
-            return Err(other("the CA issued a certificate that lacks some of the requested names"));
+            return Err(other_error("the CA issued a certificate that lacks some of the requested names"));
         }
         if validity.end <= self.members.now() {
-            return Err(other("the CA issued a certificate that has already expired: check this node's clock"));
+            return Err(other_error("the CA issued a certificate that has already expired: check this node's clock"));
         }
         self.file.issued_by = Some(settings.acme.directory.clone());
         self.file.issued_profile.clone_from(&settings.acme.profile);
         self.unstored = Some(pem);
-        self.store();
+        self.persist_certificate();
         self.state.certificate.store(Some(Arc::new(certificate)));
         Ok(validity)
     }
 
     /// Writes the served certificate to its file, if that has not succeeded yet.
-    fn store(&mut self) {
+    fn persist_certificate(&mut self) {
         let Some(pem) = &self.unstored else { return };
         let path = self.state.settings.acme_certificate_file();
-        match write_over(&path, pem.as_bytes(), 0o600) {
+        match write_atomically(&path, pem.as_bytes(), 0o600) {
             Ok(()) => self.unstored = None,
             Err(problem) => tracing::error!(
                 path = %path.display(),
@@ -270,7 +280,7 @@ impl Renewer {
 }
 
 /// The identifier by which ARI refers to a certificate (RFC 9773, section 4.1).
-fn identifier(certificate: &AcmeCertificate) -> Option<CertificateIdentifier<'static>> {
+fn ari_identifier(certificate: &AcmeCertificate) -> Option<CertificateIdentifier<'static>> {
     let parsed = Certificate::from_der(certificate.leaf()).ok()?;
     let (_, authority) = parsed.tbs_certificate().get_extension::<AuthorityKeyIdentifier>().ok()??;
     let serial = x509_cert::der::Encode::to_der(parsed.tbs_certificate().serial_number()).ok()?;

@@ -19,7 +19,7 @@ pub(super) const MAX_RETRY_AFTER: Duration = Duration::from_secs(7 * 24 * 3600);
 const STAGGER: Duration = Duration::from_secs(3);
 
 /// The delay before a node's first order. `rank` is the number of members with a lower node ID.
-pub(super) fn stagger(rank: usize) -> Duration {
+pub(super) fn first_order_delay(rank: usize) -> Duration {
     STAGGER * rank.min(20) as u32
 }
 
@@ -44,13 +44,13 @@ pub(super) fn backoff(failures: usize, lifetime: Option<Duration>) -> Duration {
 }
 
 /// The pause after a successful order, in case the CA suggests renewing each new certificate at once.
-pub(super) fn rest(lifetime: Duration) -> Duration {
+pub(super) fn delay_after_success(lifetime: Duration) -> Duration {
     (lifetime / 3).min(HOUR * 6)
 }
 
 /// The earliest time for another validation, given the times of the latest failed ones. Unlike the backoff, this limit
 /// also applies after a restart or a reload.
-pub(super) fn after_validations(failed_ms: &[u64]) -> Wall {
+pub(super) fn next_validation_time(failed_ms: &[u64]) -> Wall {
     match failed_ms {
         [first, .., last] if failed_ms.len() >= MAX_FAILED_VALIDATIONS => {
             Wall(*first).after(HOUR).min(Wall(*last).after(HOUR / MAX_FAILED_VALIDATIONS as u32))
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn five_failed_validations_within_an_hour_delay_the_next() {
-        let minutes = |times: &[u64]| after_validations(&times.iter().map(|at| at * 60_000).collect::<Vec<_>>()).0;
+        let minutes = |times: &[u64]| next_validation_time(&times.iter().map(|at| at * 60_000).collect::<Vec<_>>()).0;
         assert_eq!(minutes(&[1, 2, 3, 4]), 0);
         assert_eq!(minutes(&[1, 2, 3, 4, 5]), 17 * 60_000);
         assert_eq!(minutes(&[1, 2, 3, 4, 500]), 61 * 60_000);

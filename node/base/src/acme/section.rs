@@ -9,15 +9,15 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use crate::config::acme::host;
+use crate::config::acme::url_host;
 use crate::config::options::{self, OptionValue};
 use crate::config::{self, Settings};
-use crate::crypto::identity::write_over;
+use crate::crypto::identity::write_atomically;
 use crate::pki::pem;
 
 /// The options that a new member inherits. A member must not be able to name a command or a file on another node, and
 /// the response to a join request is not confidential.
-const INHERITED: [&str; 10] = [
+const INHERITED_OPTIONS: [&str; 10] = [
     "enabled",
     "accept_terms",
     "names",
@@ -44,7 +44,7 @@ pub struct AcmeSection {
 
 impl AcmeSection {
     /// The options of these settings that differ from their defaults.
-    pub fn of(settings: &Settings) -> AcmeSection {
+    pub fn from_settings(settings: &Settings) -> AcmeSection {
         let options = options::all().filter_map(|option| {
             let (name, given) = (option.key.strip_prefix("acme.")?, settings.given.get(option.key)?);
             let value = match given {
@@ -61,10 +61,10 @@ impl AcmeSection {
     /// What a new member inherits from the node with these settings; `None` if that node does not use ACME.
     pub fn to_inherit(settings: &Settings) -> Option<AcmeSection> {
         let acme = Some(&settings.acme).filter(|acme| acme.enabled)?;
-        let mut section = AcmeSection::of(settings);
-        section.options.retain(|name, _| INHERITED.contains(&name.as_str()));
+        let mut section = AcmeSection::from_settings(settings);
+        section.options.retain(|name, _| INHERITED_OPTIONS.contains(&name.as_str()));
         // The node's own host and IP address do not apply to other nodes.
-        let (own, issuer) = (host(&settings.address), host(&settings.issuer));
+        let (own, issuer) = (url_host(&settings.address), url_host(&settings.issuer));
         if let Some(Value::Array(names)) = section.options.get_mut("names") {
             names.retain(|name| own == issuer || !name.as_str().is_some_and(|name| name.eq_ignore_ascii_case(&own)));
         }
@@ -72,7 +72,7 @@ impl AcmeSection {
             section.options.remove("http_listen");
         }
         // Only certificates are copied, because the file might also contain a key.
-        let certificates = acme.ca.as_ref().and_then(|path| pem::certificates(path).ok());
+        let certificates = acme.ca.as_ref().and_then(|path| pem::read_certificates(path).ok());
         section.ca = certificates.map(|all| all.iter().map(|der| certificate_pem(der)).collect());
         Some(section)
     }
@@ -82,7 +82,7 @@ impl AcmeSection {
         self.options.insert(name.to_owned(), value.into());
     }
 
-    pub fn has(&self, name: &str) -> bool {
+    pub fn has_option(&self, name: &str) -> bool {
         self.options.contains_key(name)
     }
 
@@ -91,21 +91,21 @@ impl AcmeSection {
     /// # Errors
     /// A message that names the file.
     pub fn write_ca(&self, dir: &Path) -> Result<(), String> {
-        let Some(text) = self.ca.as_ref().filter(|_| !self.has("ca")) else { return Ok(()) };
+        let Some(text) = self.ca.as_ref().filter(|_| !self.has_option("ca")) else { return Ok(()) };
         let path = dir.join(CA_FILE);
-        write_over(&path, text.as_bytes(), 0o644).map_err(|problem| format!("{}: {problem}", path.display()))
+        write_atomically(&path, text.as_bytes(), 0o644).map_err(|problem| format!("{}: {problem}", path.display()))
     }
 
     /// The section for the end of a configuration file; empty if no option is set.
-    pub fn text(&self) -> String {
-        match self.lines(&toml::Table::new()) {
+    pub fn to_toml(&self) -> String {
+        match self.missing_option_lines(&toml::Table::new()) {
             lines if lines.is_empty() => lines,
             lines => format!("\n[acme]\n{lines}"),
         }
     }
 
     /// The options that are not in `present`, in the order of the documentation.
-    fn lines(&self, present: &toml::Table) -> String {
+    fn missing_option_lines(&self, present: &toml::Table) -> String {
         let names = options::all().filter_map(|option| option.key.strip_prefix("acme."));
         let ca = self.ca.as_ref().map(|_| Value::from(CA_FILE));
         let line = |name: &str| {
@@ -120,34 +120,34 @@ impl AcmeSection {
     ///
     /// # Errors
     /// The section is invalid, or the file cannot be changed.
-    pub fn adopt(mut self, settings: &Settings) -> Result<bool, String> {
+    pub fn merge_into_config(mut self, settings: &Settings) -> Result<bool, String> {
         let path = &settings.file;
         let failed = |problem: std::io::Error| format!("{}: {problem}", path.display());
-        let text = config::text(path).map_err(failed)?;
+        let text = config::read_text(path).map_err(failed)?;
         let file: toml::Table = text.parse().map_err(|_| format!("{} is not valid TOML", path.display()))?;
         let present = file.get("acme").and_then(Value::as_table).cloned().unwrap_or_default();
         if settings.plain || settings.acme.enabled || present.contains_key("enabled") {
             return Ok(false);
         }
-        self.options.retain(|name, _| INHERITED.contains(&name.as_str()));
+        self.options.retain(|name, _| INHERITED_OPTIONS.contains(&name.as_str()));
         self.ca = self.ca.filter(|_| settings.acme.ca.is_none());
-        self.ca.as_ref().map(|text| pem::certificates_in(text.as_bytes())).transpose()?;
-        let alone = format!("[cluster]\nissuer = {}\n{}", Value::from(settings.issuer.clone()), self.text());
+        self.ca.as_ref().map(|text| pem::parse_certificates(text.as_bytes())).transpose()?;
+        let alone = format!("[cluster]\nissuer = {}\n{}", Value::from(settings.issuer.clone()), self.to_toml());
         config::parse(path, &alone, []).map_err(|problems| {
             let keys: Vec<String> = problems.into_iter().filter_map(|problem| problem.key).collect();
             format!("the member sent invalid values for {}", keys.join(", "))
         })?;
         let mut lines: Vec<String> = text.lines().map(|line| format!("{line}\n")).collect();
         match lines.iter().position(|line| line.trim_start().starts_with("[acme]")) {
-            Some(header) => lines.insert(header + 1, self.lines(&present)),
-            None => lines.push(self.text()),
+            Some(header) => lines.insert(header + 1, self.missing_option_lines(&present)),
+            None => lines.push(self.to_toml()),
         }
         let text = lines.concat();
         text.parse::<toml::Table>().map_err(|_| format!("{}: cannot extend the section [acme]", path.display()))?;
         self.write_ca(path.parent().unwrap_or(Path::new("")))?;
         let target = std::fs::canonicalize(path).map_err(failed)?;
         let mode = std::fs::metadata(&target).map_err(failed)?.permissions().mode() & 0o777;
-        write_over(&target, text.as_bytes(), mode).map_err(failed)?;
+        write_atomically(&target, text.as_bytes(), mode).map_err(failed)?;
         Ok(true)
     }
 }

@@ -16,7 +16,7 @@ use super::{BackupCipher, BackupError, FORMAT, FileOwner, Manifest};
 
 const MANIFEST: &str = "backup.json";
 /// The hashes of all members, in the format of `sha256sum`.
-const SUMS: &str = "SHA256SUMS";
+const CHECKSUMS_FILE: &str = "SHA256SUMS";
 const SIGNATURE: &str = "SHA256SUMS.signature";
 /// The prefix of the text that is signed. No other signature of a node is valid for a backup, because nothing else that a node signs begins like
 /// this.
@@ -44,7 +44,7 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     pub fn begin(out: W, manifest: &Manifest, cipher: Option<&'a BackupCipher>) -> io::Result<ArchiveWriter<'a, W>> {
         let mut writer = ArchiveWriter { tar: tar::Builder::new(out), cipher, sums: String::new() };
         let text = serde_json::to_vec_pretty(manifest)?;
-        writer.append(MANIFEST, &mut header(manifest.made_ms / 1000), text.len() as u64, &text[..])?;
+        writer.append(MANIFEST, &mut tar_header(manifest.made_ms / 1000), text.len() as u64, &text[..])?;
         Ok(writer)
     }
 
@@ -52,18 +52,23 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn add(&mut self, name: &str, path: &Path) -> io::Result<()> {
+    pub fn add_file(&mut self, name: &str, path: &Path) -> io::Result<()> {
         let file = File::open(path)?;
         let metadata = file.metadata()?;
-        let mut header = header(u64::try_from(metadata.mtime()).unwrap_or_default());
+        let mut header = tar_header(u64::try_from(metadata.mtime()).unwrap_or_default());
         header.set_mode(metadata.permissions().mode() & 0o777);
-        let FileOwner { user, group } = FileOwner::of(&metadata);
+        let FileOwner { user, group } = FileOwner::from_metadata(&metadata);
         // A user or group name that is too long for the header is left out.
         header.set_username(&user).and_then(|()| header.set_groupname(&group)).unwrap_or_default();
         // A file that grows while it is read is cut off at the length in its header.
         let (length, file) = (metadata.len(), file.take(metadata.len()));
         match self.cipher {
-            Some(cipher) => self.append(name, &mut header, BackupCipher::length(length), cipher.seal(name, file)),
+            Some(cipher) => self.append(
+                name,
+                &mut header,
+                BackupCipher::ciphertext_len(length),
+                cipher.encrypting_reader(name, file),
+            ),
             None => self.append(name, &mut header, length, file),
         }
     }
@@ -72,11 +77,11 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     ///
     /// # Errors
     /// An error of the file system.
-    pub fn end(mut self, keys: &IdentityKeys, created_s: u64) -> io::Result<W> {
+    pub fn finish(mut self, keys: &IdentityKeys, created_s: u64) -> io::Result<W> {
         let sums = std::mem::take(&mut self.sums);
         let signature = STANDARD.encode(keys.signer().sign(&[SIGNATURE_CONTEXT, sums.as_bytes()].concat())) + "\n";
-        self.append(SUMS, &mut header(created_s), sums.len() as u64, sums.as_bytes())?;
-        self.append(SIGNATURE, &mut header(created_s), signature.len() as u64, signature.as_bytes())?;
+        self.append(CHECKSUMS_FILE, &mut tar_header(created_s), sums.len() as u64, sums.as_bytes())?;
+        self.append(SIGNATURE, &mut tar_header(created_s), signature.len() as u64, signature.as_bytes())?;
         self.tar.into_inner()
     }
 
@@ -92,7 +97,7 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     }
 }
 
-fn header(seconds: u64) -> tar::Header {
+fn tar_header(seconds: u64) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(tar::EntryType::Regular);
     header.set_mode(0o600);
@@ -190,18 +195,18 @@ impl Backup {
                 if manifest.is_some() { damaged("the archive is truncated or malformed") } else { not_a_backup() }
             };
             let mut entry = entry.map_err(fault)?;
-            let member = member(&entry).map_err(fault)?;
+            let member = to_archive_entry(&entry).map_err(fault)?;
             let mut content = HashingReader { content: &mut entry, hash: Sha256::new(), length: 0 };
             if manifest.is_none() {
                 let text = Some(read_bounded(&mut content).map_err(fault)?).filter(|_| member.name == MANIFEST);
                 manifest = Some(self::parse_manifest(path, &text.ok_or_else(not_a_backup)?)?);
-            } else if member.name == SUMS {
+            } else if member.name == CHECKSUMS_FILE {
                 if read_bounded(&mut content).map_err(fault)? != sums.as_bytes() {
                     return Err(damaged("a file does not match its checksum"));
                 }
                 members.push(member);
                 continue;
-            } else if members.last().is_some_and(|last: &ArchiveEntry| last.name == SUMS) {
+            } else if members.last().is_some_and(|last: &ArchiveEntry| last.name == CHECKSUMS_FILE) {
                 let signature = STANDARD.decode(read_bounded(&mut content).map_err(fault)?.trim_ascii());
                 members.pop();
                 let manifest = manifest.ok_or_else(not_a_backup)?;
@@ -267,7 +272,7 @@ impl Backup {
     ///
     /// # Errors
     /// The errors of [`Backup::extract`].
-    pub fn bytes(
+    pub fn read_member(
         &self,
         name: &str,
         cipher: Option<&BackupCipher>,
@@ -300,7 +305,7 @@ fn open(path: &Path, spool: Option<&File>) -> Result<tar::Archive<File>, BackupE
     Ok(tar::Archive::new(file))
 }
 
-fn member(entry: &tar::Entry<'_, impl Read>) -> io::Result<ArchiveEntry> {
+fn to_archive_entry(entry: &tar::Entry<'_, impl Read>) -> io::Result<ArchiveEntry> {
     let header = entry.header();
     let name = entry.path()?.to_str().ok_or(io::ErrorKind::InvalidData)?.to_owned();
     let text = |field: Option<&[u8]>| String::from_utf8_lossy(field.unwrap_or_default()).into_owned();

@@ -23,13 +23,13 @@ impl BackupCipher {
     }
 
     /// The ciphertext length for `plain` bytes of plaintext.
-    pub fn length(plain: u64) -> u64 {
+    pub fn ciphertext_len(plain: u64) -> u64 {
         plain + (plain / CHUNK_BYTES as u64 + 1) * TAG_BYTES as u64
     }
 
     /// A stream that reads `plain` and encrypts it as the member of this name.
-    pub fn seal<R: Read>(&self, name: &str, plain: R) -> EncryptingReader<R> {
-        let state = ChunkState { crypto: self.crypto.clone(), key: self.key(name), number: 0 };
+    pub fn encrypting_reader<R: Read>(&self, name: &str, plain: R) -> EncryptingReader<R> {
+        let state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), number: 0 };
         EncryptingReader { plain, state, ciphertext: Vec::new(), position: 0, is_last_chunk: false }
     }
 
@@ -39,11 +39,11 @@ impl BackupCipher {
     /// # Errors
     /// An error of either stream, or the one above.
     pub fn open(&self, name: &str, mut ciphertext: impl Read, out: &mut dyn Write) -> io::Result<()> {
-        let mut state = ChunkState { crypto: self.crypto.clone(), key: self.key(name), number: 0 };
+        let mut state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), number: 0 };
         loop {
             let chunk = read_up_to(&mut ciphertext, CHUNK_BYTES + TAG_BYTES)?;
             let is_last = chunk.len() < CHUNK_BYTES + TAG_BYTES;
-            let nonce = state.nonce(is_last);
+            let nonce = state.next_nonce(is_last);
             let plain = state.crypto.aead.open(&state.key, &nonce, &[], &chunk);
             out.write_all(&plain.ok_or(io::ErrorKind::InvalidData)?)?;
             if is_last {
@@ -52,7 +52,7 @@ impl BackupCipher {
         }
     }
 
-    fn key(&self, name: &str) -> Secret32 {
+    fn derive_member_key(&self, name: &str) -> Secret32 {
         hkdf32(&self.secret[..], b"", format!("symbolon backup v1 {name}").as_bytes())
     }
 }
@@ -66,7 +66,7 @@ struct ChunkState {
 
 impl ChunkState {
     /// The nonce of the next chunk. Members may have the same nonces, since each member has a key of its own.
-    fn nonce(&mut self, is_last: bool) -> [u8; 12] {
+    fn next_nonce(&mut self, is_last: bool) -> [u8; 12] {
         let mut nonce = [0; 12];
         nonce[..8].copy_from_slice(&self.number.to_be_bytes());
         nonce[11] = u8::from(is_last);
@@ -89,7 +89,7 @@ impl<R: Read> Read for EncryptingReader<R> {
         if self.position == self.ciphertext.len() && !self.is_last_chunk {
             let chunk = zeroize::Zeroizing::new(read_up_to(&mut self.plain, CHUNK_BYTES)?);
             self.is_last_chunk = chunk.len() < CHUNK_BYTES;
-            let nonce = self.state.nonce(self.is_last_chunk);
+            let nonce = self.state.next_nonce(self.is_last_chunk);
             self.ciphertext = self.state.crypto.aead.seal(&self.state.key, &nonce, &[], &chunk);
             self.position = 0;
         }

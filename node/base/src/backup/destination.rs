@@ -18,7 +18,7 @@ use crate::crypto::{password, secret_text};
 use crate::formats::date::{iso_date, time_of_day};
 
 /// An empty file in the data directory. Its modification time is readable even if another user made the backup.
-const MARKER: &str = "last-backup";
+const LAST_BACKUP_FILE: &str = "last-backup";
 /// The required free space, in sizes of the database: for the snapshot, the archive, and the database's own growth.
 const FREE_SPACE_FACTOR: u64 = 3;
 
@@ -40,35 +40,35 @@ impl Destination {
     }
 
     /// The name from which that of an unfinished backup is derived. It is constant, so a leftover is replaced.
-    pub fn staging(&self) -> PathBuf {
+    pub fn staging_path(&self) -> PathBuf {
         self.directory.join(&self.prefix)
     }
 
     /// The file of the backup that was made in this second.
-    pub fn file(&self, made: Wall) -> PathBuf {
-        let time = format!("{}T{}Z", iso_date(made), time_of_day(made)).replace(['-', ':'], "");
+    pub fn backup_path(&self, created: Wall) -> PathBuf {
+        let time = format!("{}T{}Z", iso_date(created), time_of_day(created)).replace(['-', ':'], "");
         self.directory.join(format!("{}-{time}.tar", self.prefix))
     }
 
     /// The times of the regular files that have exactly the names of this node's scheduled backups.
     pub fn list(&self) -> Result<Vec<Wall>, String> {
-        let made = |entry: &fs::DirEntry| {
+        let created = |entry: &fs::DirEntry| {
             let time: Timestamp =
                 entry.file_name().to_str()?.strip_suffix(".tar")?.rsplit('-').next()?.parse().ok()?;
-            let made = Wall::from_seconds(time.as_second().try_into().ok()?);
-            (entry.path() == self.file(made) && entry.file_type().ok()?.is_file()).then_some(made)
+            let created = Wall::from_seconds(time.as_second().try_into().ok()?);
+            (entry.path() == self.backup_path(created) && entry.file_type().ok()?.is_file()).then_some(created)
         };
         let entries = fs::read_dir(&self.directory).and_then(|entries| entries.collect::<io::Result<Vec<_>>>());
         let entries =
             entries.map_err(|problem| format!("node.backup_dir: {}: {problem}", self.directory.display()))?;
-        Ok(entries.iter().filter_map(made).collect())
+        Ok(entries.iter().filter_map(created).collect())
     }
 }
 
 /// Refuses a scheduled backup that could fill the database's disk.
 pub fn check_space(settings: &Settings) -> Result<(), String> {
     let failed = |problem: io::Error| format!("node.data_dir: {}: {problem}", settings.data_dir.display());
-    let needed = fs::metadata(settings.database()).map_err(failed)?.len().saturating_mul(FREE_SPACE_FACTOR);
+    let needed = fs::metadata(settings.database_file()).map_err(failed)?.len().saturating_mul(FREE_SPACE_FACTOR);
     let disk = rustix::fs::statvfs(&settings.data_dir).map_err(|problem| failed(problem.into()))?;
     if disk.f_bavail.saturating_mul(disk.f_frsize) < needed {
         let size = needed.div_ceil(1 << 20);
@@ -94,14 +94,14 @@ pub fn scheduled_key(settings: &Settings) -> Result<Option<ProtectionKey>, Strin
 
 /// When the node with this data directory was last backed up, on schedule or by a command.
 pub fn last_backup(data_dir: &Path) -> Option<Wall> {
-    let modified = fs::symlink_metadata(data_dir.join(MARKER)).ok()?.modified().ok()?;
+    let modified = fs::symlink_metadata(data_dir.join(LAST_BACKUP_FILE)).ok()?.modified().ok()?;
     Some(Wall::from_seconds(modified.duration_since(UNIX_EPOCH).ok()?.as_secs()))
 }
 
 /// Records a backup. The marker is replaced instead of opened, because root may own it, or may be the caller.
-pub fn record_backup(data_dir: &Path, made: Wall) -> io::Result<()> {
-    let path = data_dir.join(MARKER);
+pub fn record_backup(data_dir: &Path, created: Wall) -> io::Result<()> {
+    let path = data_dir.join(LAST_BACKUP_FILE);
     fs::remove_file(&path).unwrap_or_default();
     let marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-    marker.set_modified(UNIX_EPOCH + Duration::from_millis(made.0))
+    marker.set_modified(UNIX_EPOCH + Duration::from_millis(created.0))
 }

@@ -1,4 +1,4 @@
-//! The files of a node: those that its configuration names, and those that are stored beside them.
+//! Lists the files to back up: those that the node's configuration names, and those that are stored next to them.
 
 use std::path::{Path, PathBuf};
 
@@ -100,7 +100,7 @@ fn contains_secrets(config_path: &Path) -> bool {
             _ => false,
         }
     }
-    let text = config::text(config_path).ok();
+    let text = config::read_text(config_path).ok();
     text.and_then(|text| text.parse::<toml::Table>().ok())
         .is_none_or(|table| has_secret(&toml::Value::Table(table), ""))
 }

@@ -5,7 +5,7 @@
 //! to the backup storage is therefore not enough to add an administrator to a backup.
 
 mod archive;
-mod cipher;
+pub(crate) mod cipher;
 pub mod destination;
 mod files;
 mod owner;
@@ -45,7 +45,7 @@ pub struct Manifest {
 
 impl Manifest {
     /// When the backup was made.
-    pub fn made(&self) -> Wall {
+    pub fn created_at(&self) -> Wall {
         Wall(self.made_ms)
     }
 }

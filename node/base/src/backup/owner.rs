@@ -5,8 +5,8 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
 
-const USERS: &str = "/etc/passwd";
-const GROUPS: &str = "/etc/group";
+const PASSWD_FILE: &str = "/etc/passwd";
+const GROUP_FILE: &str = "/etc/group";
 
 /// The names of a user and a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,9 +17,9 @@ pub struct FileOwner {
 }
 
 impl FileOwner {
-    pub fn of(metadata: &fs::Metadata) -> FileOwner {
-        let name = |file, id| entry(file, |_, number| number == id).map(|(name, _)| name).unwrap_or_default();
-        FileOwner { user: name(USERS, metadata.uid()), group: name(GROUPS, metadata.gid()) }
+    pub fn from_metadata(metadata: &fs::Metadata) -> FileOwner {
+        let name = |file, id| find_entry(file, |_, number| number == id).map(|(name, _)| name).unwrap_or_default();
+        FileOwner { user: name(PASSWD_FILE, metadata.uid()), group: name(GROUP_FILE, metadata.gid()) }
     }
 
     /// Makes this user and group the owner of a file. Returns false if this machine does not know the user. A process
@@ -31,14 +31,14 @@ impl FileOwner {
         if !rustix::process::geteuid().is_root() {
             return Ok(true); // Whoever restores it runs it.
         }
-        let id = |file, wanted: &str| entry(file, |name, _| name == wanted).map(|(_, id)| id);
-        let Some(user) = id(USERS, &self.user) else { return Ok(false) };
-        chown(path, Some(user), id(GROUPS, &self.group)).map(|()| true)
+        let id = |file, wanted: &str| find_entry(file, |name, _| name == wanted).map(|(_, id)| id);
+        let Some(user) = id(PASSWD_FILE, &self.user) else { return Ok(false) };
+        chown(path, Some(user), id(GROUP_FILE, &self.group)).map(|()| true)
     }
 }
 
 /// The first entry of `/etc/passwd` or `/etc/group` that has the wanted name or number.
-fn entry(file: &str, is_wanted: impl Fn(&str, u32) -> bool) -> Option<(String, u32)> {
+fn find_entry(file: &str, is_wanted: impl Fn(&str, u32) -> bool) -> Option<(String, u32)> {
     let text = fs::read_to_string(file).ok()?;
     let entries = text.lines().filter_map(|line| {
         let mut fields = line.split(':');

@@ -12,7 +12,7 @@ use symbolon_core::crypto::{p256_from_spki_der, spki_der_p256};
 use symbolon_core::time::Wall;
 
 use crate::config::Settings;
-use crate::crypto::identity::write_over;
+use crate::crypto::identity::write_atomically;
 use crate::pki::authority::{self, CertificateAuthority, P256};
 use crate::pki::pem;
 use crate::pki::tls::{self, CertificateReport, ExpectedCertificate};
@@ -71,7 +71,7 @@ pub struct CertificateFiles {
 
 impl CertificateFiles {
     /// The certificate files of a node with these settings; `None` without TLS.
-    pub fn of(settings: &Settings) -> Option<CertificateFiles> {
+    pub fn from_settings(settings: &Settings) -> Option<CertificateFiles> {
         (!settings.plain).then(|| CertificateFiles { cert: settings.tls_cert.clone(), key: settings.tls_key.clone() })
     }
 
@@ -88,11 +88,11 @@ impl CertificateFiles {
 
     /// The CA stored next to this node's certificate, if it signed that certificate. Clients that trust this node
     /// then also trust the nodes for which it signs.
-    fn authority(&self) -> Result<CertificateAuthority, String> {
+    fn load_ca(&self) -> Result<CertificateAuthority, String> {
         let authority = CertificateAuthority::read(self.directory())?;
         let (chain, _) = tls::load_chain(&self.cert, &self.key).map_err(|e| e.to_string())?;
-        let own = CertificateReport::of(&chain, &ExpectedCertificate::default());
-        match own.is_some_and(|own| own.authority().is_some() && own.authority() == authority.key_id().as_deref()) {
+        let own = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
+        match own.is_some_and(|own| own.ca_key_id().is_some() && own.ca_key_id() == authority.key_id().as_deref()) {
             true => Ok(authority),
             false => Err(format!("the CA in {} did not sign this node's certificate", self.directory().display())),
         }
@@ -101,12 +101,12 @@ impl CertificateFiles {
     /// The certificate request that this node sends when it joins. `None` unless the local CA signed its certificate,
     /// as after `init`: any other certificate is the operator's own.
     pub fn join_request(&self) -> Option<CertificateRequest> {
-        self.authority().ok()?;
-        self.request(None)
+        self.load_ca().ok()?;
+        self.renewal_request(None)
     }
 
     /// A request for a new certificate with the same key; `None` if members cannot sign for a key of this kind.
-    pub(super) fn request(&self, authority: Option<&[u8]>) -> Option<CertificateRequest> {
+    pub(super) fn renewal_request(&self, authority: Option<&[u8]>) -> Option<CertificateRequest> {
         let key = authority::read_key(&self.key).ok()?;
         let point = key.public_key_raw().try_into().ok()?;
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
@@ -126,7 +126,7 @@ impl CertificateFiles {
         now: Wall,
     ) -> Result<IssuedCertificate, String> {
         let authority =
-            self.authority().map_err(|_| "this node does not have the key of the CA that signed its certificate")?;
+            self.load_ca().map_err(|_| "this node does not have the key of the CA that signed its certificate")?;
         let decoded = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
         let is_other = |id: &String| decoded(id) != authority.key_id();
         if request.authority.as_ref().is_some_and(is_other) {
@@ -134,9 +134,9 @@ impl CertificateFiles {
         }
         let key = decoded(&request.key).and_then(|der| p256_from_spki_der(&der));
         let key = P256(key.ok_or("the key is not a base64url-encoded P-256 SubjectPublicKeyInfo")?);
-        let mut hosts = authority::hosts_of([owner.address, owner.issuer]);
+        let mut hosts = authority::hosts_for_origins([owner.address, owner.issuer]);
         hosts.extend(extra_hosts.iter().filter(|host| !hosts.contains(host)).cloned().collect::<Vec<_>>());
-        let certificate = authority.issue(owner.name, hosts, &key, authority::from_now(now, VALIDITY));
+        let certificate = authority.issue(owner.name, hosts, &key, authority::validity_from_now(now, VALIDITY));
         let certificate =
             certificate.map_err(|e| format!("cannot issue a certificate for {}: {e}", owner.address))?;
         Ok(IssuedCertificate { certificate, authority: authority.certificate })
@@ -154,23 +154,24 @@ impl CertificateFiles {
         now: Wall,
     ) -> Result<(), String> {
         let (_, key) = tls::load_chain(&self.cert, &self.key).map_err(|e| e.to_string())?;
-        let presented = pem::certificates_in(issued.certificate.as_bytes())?;
+        let presented = pem::parse_certificates(issued.certificate.as_bytes())?;
         let at = UnixTime::since_unix_epoch(Duration::from_secs(now.seconds()));
-        let is_signed = tls::is_signed_at(&presented, pem::certificates_in(issued.authority.as_bytes())?, at);
+        let is_signed = tls::is_signed_at(&presented, pem::parse_certificates(issued.authority.as_bytes())?, at);
         let chain: Vec<CertificateDer<'_>> =
-            pem::chain(presented, &key, &tls::provider()).filter(|_| is_signed).ok_or(
+            pem::order_chain(presented, &key, &tls::provider()).filter(|_| is_signed).ok_or(
                 "the issued certificate does not match this node's key, or was not signed by the accompanying CA",
             )?;
         // The CA's expiry has its own alarm, and must not stop renewals.
         let expected = &ExpectedCertificate { cluster_ca: None, ..expected.clone() };
-        let report = CertificateReport::of(&chain, expected).ok_or("the issued certificate cannot be parsed")?;
-        if expected.authority.is_some_and(|known| report.authority() != Some(known)) {
+        let report =
+            CertificateReport::from_chain(&chain, expected).ok_or("the issued certificate cannot be parsed")?;
+        if expected.authority.is_some_and(|known| report.ca_key_id() != Some(known)) {
             return Err("the issued certificate was signed by an unexpected CA".to_owned());
         }
-        if let Some((_, problem)) = report.flaws(now).first() {
+        if let Some((_, problem)) = report.problems(now).first() {
             return Err(problem.clone());
         }
-        write_over(&self.cert, issued.certificate.as_bytes(), 0o644)
+        write_atomically(&self.cert, issued.certificate.as_bytes(), 0o644)
             .map_err(|e| format!("{}: {e}", self.cert.display()))
     }
 
@@ -179,12 +180,13 @@ impl CertificateFiles {
     /// # Errors
     /// A message that names the file.
     pub fn adopt_ca(&self, authority: &str) -> Result<(), String> {
-        let (cert, key) = (self.directory().join(authority::CERTIFICATE), self.directory().join(authority::KEY));
+        let (cert, key) =
+            (self.directory().join(authority::CA_CERT_FILE), self.directory().join(authority::CA_KEY_FILE));
         // Remove the key first, so that it is never stored next to a certificate that it does not match.
         match std::fs::remove_file(&key) {
             Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(format!("{}: {e}", key.display())),
             _ => {}
         }
-        write_over(&cert, authority.as_bytes(), 0o644).map_err(|e| format!("{}: {e}", cert.display()))
+        write_atomically(&cert, authority.as_bytes(), 0o644).map_err(|e| format!("{}: {e}", cert.display()))
     }
 }

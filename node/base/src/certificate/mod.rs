@@ -9,9 +9,12 @@ pub use issuing::{
     CertificateFiles, CertificateOwner, CertificateRequest, IssuedCertificate, SignedCertificateRequest, VALIDITY,
     request_signing_input,
 };
-pub use renewal::{QUERY_KIND, Renewal};
+pub use renewal::{QUERY_KIND, RenewalState};
 pub use warnings::monitor_certificate;
 
 // Released names.
 #[doc(hidden)]
-pub use self::{IssuedCertificate as Issued, monitor_certificate as keep_warning, request_signing_input as wishing};
+pub use self::{
+    IssuedCertificate as Issued, RenewalState as Renewal, monitor_certificate as keep_warning,
+    request_signing_input as wishing,
+};

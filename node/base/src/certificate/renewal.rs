@@ -29,7 +29,7 @@ const STARTUP_CHECKS: u32 = 6;
 
 /// When the certificate was last checked, and when a failure was last logged.
 #[derive(Debug, Default)]
-pub struct Renewal {
+pub struct RenewalState {
     checks: u32,
     last_checked: Option<Wall>,
     last_logged: Option<Wall>,
@@ -43,9 +43,9 @@ struct DueRenewal {
     is_first: bool,
 }
 
-impl Renewal {
+impl RenewalState {
     /// The pause before the next check. It grows up to `every`.
-    pub fn pause(&mut self, every: Duration) -> Duration {
+    pub fn next_check_delay(&mut self, every: Duration) -> Duration {
         let checks = self.checks;
         self.checks = checks.saturating_add(1);
         if checks < STARTUP_CHECKS { every.min(INITIAL_DELAY * 2_u32.pow(checks)) } else { every }
@@ -60,7 +60,7 @@ impl Renewal {
             return;
         }
         self.last_checked = Some(now);
-        let Some(due) = DueRenewal::of(settings, is_new, now) else { return };
+        let Some(due) = DueRenewal::find_due(settings, is_new, now) else { return };
         match due.renew(settings, members).await {
             Ok(by) => tracing::info!(by, "obtained a new TLS certificate"),
             Err(_) if self.checks < STARTUP_CHECKS => {}
@@ -94,12 +94,12 @@ fn is_new(view: &View, now: Wall) -> bool {
 }
 
 impl DueRenewal {
-    fn of(settings: &Settings, is_new: bool, now: Wall) -> Option<DueRenewal> {
-        let files = CertificateFiles::of(settings)?;
+    fn find_due(settings: &Settings, is_new: bool, now: Wall) -> Option<DueRenewal> {
+        let files = CertificateFiles::from_settings(settings)?;
         let (chain, _) = tls::load_chain(&settings.tls_cert, &settings.tls_key).ok()?;
-        let current = CertificateReport::of(&chain, &ExpectedCertificate::of(settings))?;
+        let current = CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings))?;
         // Only certificates from a CA that Symbolon created are renewed.
-        current.authority()?;
+        current.ca_key_id()?;
         let is_first = is_new && files.join_request().is_some();
         (is_first || current.lacks_host() || current.is_due(now)).then_some(DueRenewal { files, current, is_first })
     }
@@ -107,17 +107,17 @@ impl DueRenewal {
     /// Gets a new certificate signed, and returns who signed it.
     async fn renew(&self, settings: &Settings, members: &PeerQueryClient) -> Result<String, String> {
         let DueRenewal { files, current, is_first } = self;
-        let mut expected = ExpectedCertificate::of(settings);
+        let mut expected = ExpectedCertificate::from_settings(settings);
         if !is_first {
             // The new certificate must also cover the names of the current one, which clients may still use.
             expected
                 .hosts
                 .extend(current.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
         }
-        expected.authority = current.authority().filter(|_| !is_first);
+        expected.authority = current.ca_key_id().filter(|_| !is_first);
         let install = |issued: &IssuedCertificate| files.install(issued, &expected, members.now());
         let request =
-            files.request(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;
+            files.renewal_request(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;
         let owner =
             CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
         if !is_first && let Ok(issued) = files.issue(&request, &owner, current.hosts(), members.now()) {
@@ -125,8 +125,8 @@ impl DueRenewal {
         }
         let question = serde_json::to_vec(&request).map_err(|e| e.to_string())?;
         let mut problems = Vec::new();
-        for member in members.others() {
-            let answer = members.ask(member, QUERY_KIND, &question).await.map_err(|error| error.to_string());
+        for member in members.other_members() {
+            let answer = members.send_query(member, QUERY_KIND, &question).await.map_err(|error| error.to_string());
             let issued = answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|e| e.to_string()));
             let installed = issued.and_then(|issued: IssuedCertificate| {
                 install(&issued)?;

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::pki::tls::{CA_EXPIRING, CertificateProblem, EXPIRES_SOON, ServerTls};
 use crate::ports::Clock;
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The pause before the first check. A certificate that the node can renew at its start causes no warning.
 const INITIAL_DELAY: Duration = Duration::from_secs(1);
@@ -37,11 +37,11 @@ pub async fn monitor_certificate(
     loop {
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => return,
+            () = wait_for_stop(&mut stop) => return,
             () = tokio::time::sleep(pause) => pause = CHECK_INTERVAL,
         }
         let now = clock.now().wall;
-        let problems = tls.load().certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.flaws(now));
+        let problems = tls.load().certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.problems(now));
         let names: Vec<&'static str> = problems.iter().map(|(name, _)| *name).collect();
         if last_logged.as_ref().is_none_or(|(former, at)| *former != names || now >= at.after(LOG_INTERVAL)) {
             problems.iter().for_each(log_problem);

@@ -36,7 +36,7 @@ impl KubernetesClient {
     /// # Errors
     /// A message: this process does not run in a pod.
     #[allow(clippy::disallowed_methods, reason = "by these names every program in a pod finds the interface")]
-    pub fn of_this_pod(account: &str) -> Result<KubernetesClient, String> {
+    pub fn for_this_pod(account: &str) -> Result<KubernetesClient, String> {
         let variable = |name: &str| {
             std::env::var(name)
                 .map_err(|_| format!("{name} is not set, so this process is not running in a Kubernetes pod"))
@@ -49,7 +49,7 @@ impl KubernetesClient {
         })
     }
 
-    async fn review(&self, token: &str) -> Result<String, String> {
+    async fn review_token(&self, token: &str) -> Result<String, String> {
         let own_token = read_token(&self.files.join("token"))?;
         let client = Client::new(Some(&self.files.join("ca.crt")))?;
         let review = json!({
@@ -60,14 +60,14 @@ impl KubernetesClient {
         let bearer = Zeroizing::new(format!("Bearer {}", *own_token));
         let endpoint = ("POST", "/apis/authentication.k8s.io/v1/tokenreviews");
         let answer = client.send(&self.origin, endpoint, &[("authorization", &bearer)], Some(&review)).await?;
-        authenticated_pod(&answer.success(&self.origin)?.body["status"], &self.account)
+        authenticated_pod(&answer.require_success(&self.origin)?.body["status"], &self.account)
     }
 }
 
 impl PodVerifier for Arc<KubernetesClient> {
     fn whose(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, String>> {
         let interface = self.clone();
-        Box::pin(async move { interface.review(&token).await })
+        Box::pin(async move { interface.review_token(&token).await })
     }
 }
 

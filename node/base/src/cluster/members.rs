@@ -19,7 +19,7 @@ use crate::cluster::peer_http::QUERY_PATH;
 use crate::ports::{Clock, Net, NetError, Payload, PeerRequest, Ports};
 use crate::runtime::handle::Handle;
 
-/// A member has this long to answer.
+/// The time limit for a member's response.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The overhead of a reply in bytes: the frame around the answer, and the kind of the query.
 const REPLY_OVERHEAD_BYTES: usize = MAX_OVERHEAD_BYTES + 256;
@@ -65,8 +65,8 @@ impl PeerQueryClient {
         }
     }
 
-    /// All members that this node may ask.
-    pub fn others(&self) -> Vec<NodeId> {
+    /// All members that this node may query.
+    pub fn other_members(&self) -> Vec<NodeId> {
         let view = self.handle.view();
         let others = view.pinned.values().filter(|peer| admission::may_speak(&view, peer));
         others.map(|peer| peer.node).collect()
@@ -76,10 +76,10 @@ impl PeerQueryClient {
     ///
     /// # Errors
     /// Why there is no answer.
-    pub async fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, PeerQueryError> {
+    pub async fn send_query(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, PeerQueryError> {
         let lost = |reject: Reject| PeerQueryError::Lost(format!("rejected: {reject}"));
         let view = self.handle.view();
-        let (frame, asked) = self.party(&view).ask(member, kind, question).map_err(lost)?;
+        let (frame, asked) = self.query_party(&view).encode_request(member, kind, question).map_err(lost)?;
         let address = view.nodes.get(&member).map(|record| record.address.clone());
         let request = PeerRequest {
             peer: member,
@@ -94,7 +94,7 @@ impl PeerQueryClient {
         let frame = self.net.exchange(request).await.map_err(PeerQueryError::from_fault)?;
         // The member may have been expelled while it answered.
         let view = self.handle.view();
-        self.party(&view).read_answer(member, asked, &frame).map_err(lost)?.map_err(PeerQueryError::Refused)
+        self.query_party(&view).read_response(member, asked, &frame).map_err(lost)?.map_err(PeerQueryError::Refused)
     }
 
     /// A snapshot of this node's state.
@@ -111,16 +111,16 @@ impl PeerQueryClient {
     pub fn read(&self, frame: &[u8]) -> Result<Query, Reject> {
         let view = self.handle.view();
         let mut replay = self.replay.lock().unwrap_or_else(PoisonError::into_inner);
-        self.party(&view).read(frame, &mut replay)
+        self.query_party(&view).read(frame, &mut replay)
     }
 
     /// Encrypts the response to a query, or an error message.
-    pub fn answer(&self, query: &Query, answer: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
+    pub fn encode_response(&self, query: &Query, response: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> {
         let view = self.handle.view();
-        self.party(&view).answer(query, answer)
+        self.query_party(&view).encode_response(query, response)
     }
 
-    fn party<'a>(&'a self, view: &'a View) -> QueryParty<'a> {
+    fn query_party<'a>(&'a self, view: &'a View) -> QueryParty<'a> {
         let now = self.now();
         QueryParty { view, crypto: &self.crypto, signer: &*self.signer, opener: &*self.opener, now }
     }

@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 
 use crate::config::Settings;
 use crate::formats::urls::without_brackets;
-use crate::net::client::{Client, Trust};
+use crate::net::client::{Client, ServerTrust};
 use crate::net::listeners::HEALTH_CONNECTIONS;
 use crate::net::server::{ListenError, Respond, Server, listen};
 use crate::ports::BoxFuture;
@@ -33,7 +33,7 @@ const WAITING: &str = "waiting_to_join";
 
 /// A pod that belongs to a cluster, by its own unauthenticated claim. Joining verifies the claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct MemberPod {
     /// The pod's origin, with its IP address as the host.
     pub origin: String,
     /// The name of its cluster.
@@ -68,17 +68,17 @@ impl PodService {
     ///
     /// # Errors
     /// A message with the result for each address.
-    pub async fn find_member(&self, attempt: usize) -> Result<Member, String> {
+    pub async fn find_member(&self, attempt: usize) -> Result<MemberPod, String> {
         let resolved = tokio::net::lookup_host((self.host.as_str(), self.port)).await;
         let resolved: BTreeSet<SocketAddr> =
             resolved.map_err(|problem| format!("{}: {problem}", self.host))?.collect();
         let mut addresses = Vec::from_iter(resolved);
         let start = attempt.checked_rem(addresses.len()).unwrap_or_default();
         addresses.rotate_left(start);
-        let client = Client::trusting(Trust::Anybody, None)?;
+        let client = Client::with_trust(ServerTrust::Anybody, None)?;
         let mut problems = Vec::new();
         for address in addresses.into_iter().take(MAX_PROBES) {
-            match probe(&client, format!("{}://{address}", self.scheme)).await {
+            match probe_pod(&client, format!("{}://{address}", self.scheme)).await {
                 Ok(member) => return Ok(member),
                 Err(problem) => problems.push(problem),
             }
@@ -87,13 +87,13 @@ impl PodService {
     }
 }
 
-async fn probe(client: &Client, origin: String) -> Result<Member, String> {
+async fn probe_pod(client: &Client, origin: String) -> Result<MemberPod, String> {
     let request = client.send(&origin, ("GET", "/api/gossip/kem-info"), &[], None);
     let response = tokio::time::timeout(PROBE_TIMEOUT, request).await;
-    let body = response.map_err(|_| format!("{origin} did not respond"))??.success(&origin)?.body;
+    let body = response.map_err(|_| format!("{origin} did not respond"))??.require_success(&origin)?.body;
     match (body["cluster"].as_str(), body["issuer"].as_str()) {
         (Some(cluster), Some(issuer)) => {
-            Ok(Member { origin, cluster: cluster.to_owned(), issuer: issuer.to_owned() })
+            Ok(MemberPod { origin, cluster: cluster.to_owned(), issuer: issuer.to_owned() })
         }
         _ => Err(format!("{origin} did not report its cluster")),
     }
@@ -149,3 +149,7 @@ impl Respond for WaitingResponder {
         Box::pin(async move { response })
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::MemberPod as Member;

@@ -13,7 +13,7 @@ use hyper::{HeaderMap, Request, Response, header};
 use rustls::ClientConfig;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::fault::Reject;
-use symbolon_core::link::Status;
+use symbolon_core::link::HandshakeStatus;
 
 use crate::net::dial::{Connection, Dial, Dialler, Target};
 use crate::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
@@ -57,19 +57,19 @@ impl Net for HttpNet {
         Box::pin(async move {
             match tokio::time::timeout(request.timeout, inner.exchange(&request)).await {
                 Ok(outcome) => outcome,
-                Err(_) => Err(fault(format!("no response within {:?}", request.timeout))),
+                Err(_) => Err(net_error(format!("no response within {:?}", request.timeout))),
             }
         })
     }
 
     fn trust(&self, tls: Arc<ClientConfig>) {
-        self.inner.dialler.trust(tls);
+        self.inner.dialler.set_tls_config(tls);
     }
 }
 
 impl Inner {
     async fn exchange(&self, request: &PeerRequest) -> Result<Vec<u8>, NetError> {
-        let target = Target::parse(&request.origin).map_err(fault)?;
+        let target = Target::parse(&request.origin).map_err(net_error)?;
         if let Some(mut pooled) = self.take_idle(&request.origin)
             && let Ok(response) = pooled.send_request(build_request(request, &target)?).await
         {
@@ -77,9 +77,9 @@ impl Inner {
         }
         // There was no kept connection, or it was closed. The frame can be sent again, because a peer refuses one
         // that it has already received.
-        let mut fresh = self.dialler.connect(&target).await.map_err(fault)?;
+        let mut fresh = self.dialler.connect(&target).await.map_err(net_error)?;
         let response =
-            fresh.send_request(build_request(request, &target)?).await.map_err(|e| fault(e.to_string()))?;
+            fresh.send_request(build_request(request, &target)?).await.map_err(|e| net_error(e.to_string()))?;
         self.read(request, fresh, response).await
     }
 
@@ -105,28 +105,30 @@ impl Inner {
                     problem: format!("{status}: the response was not authenticated with the link secret"),
                 }),
             },
-            Err(problem) if success => Err(fault(format!("cannot read the response: {problem}"))),
+            Err(problem) if success => Err(net_error(format!("cannot read the response: {problem}"))),
             body => Err(NetError {
                 status: Some(head.status.as_u16()),
-                reason: body.ok().as_deref().and_then(reason),
+                reason: body.ok().as_deref().and_then(parse_reject_reason),
                 problem: head.status.to_string(),
             }),
         }
     }
 
     fn take_idle(&self, origin: &str) -> Option<Connection> {
-        let (connection, since) = self.idle().remove(origin)?;
+        let (connection, since) = self.lock_idle_connections().remove(origin)?;
         (connection.is_ready() && since.elapsed() < MAX_IDLE).then_some(connection)
     }
 
     fn store_idle(&self, origin: &Arc<str>, connection: Connection) {
-        let mut idle = self.idle();
+        let mut idle = self.lock_idle_connections();
         if idle.len() < MAX_PEERS || idle.contains_key(origin) {
             idle.insert(origin.clone(), (connection, tokio::time::Instant::now()));
         }
     }
 
-    fn idle(&self) -> std::sync::MutexGuard<'_, BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>> {
+    fn lock_idle_connections(
+        &self,
+    ) -> std::sync::MutexGuard<'_, BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>> {
         self.idle.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
@@ -149,27 +151,28 @@ fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<
             builder.method("GET").header(FRAME_HEADER, URL_SAFE_NO_PAD.encode(frame)).body(Full::default())
         }
     }
-    .map_err(|e| fault(e.to_string()))
+    .map_err(|e| net_error(e.to_string()))
 }
 
 /// Checks that the answer proves the link secret. An attacker who has the identity of a peer, and took its place in the network, may still lack the
 /// secret.
-fn verify_proof(request: &PeerRequest, headers: &HeaderMap, answer: &[u8]) -> Result<(), Status> {
+fn verify_proof(request: &PeerRequest, headers: &HeaderMap, answer: &[u8]) -> Result<(), HandshakeStatus> {
     let presented = headers.get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
-    request.proof.as_ref().map_or(Ok(()), |proof| proof.check(presented.as_deref(), answer))
+    request.proof.as_ref().map_or(Ok(()), |proof| proof.verify_response(presented.as_deref(), answer))
 }
 
-fn reason(refusal: &[u8]) -> Option<Reject> {
+fn parse_reject_reason(refusal: &[u8]) -> Option<Reject> {
     let refusal: serde_json::Value = serde_json::from_slice(refusal).ok()?;
     let reason = Reject::parse(refusal.get("error")?.as_str()?)?;
     // A node that does not prove the link secret is refused as not admitted. The message then begins with the status of
     // the handshake, which distinguishes this case from others.
     let message = refusal.get("message").and_then(|message| message.as_str()).unwrap_or_default();
-    let is_of_secret = |status: Status| message.strip_prefix(status.name()).is_some_and(|rest| rest.starts_with(':'));
-    let lacks_secret = [Status::AuthRequired, Status::MacMismatch].into_iter().any(is_of_secret);
+    let is_of_secret =
+        |status: HandshakeStatus| message.strip_prefix(status.name()).is_some_and(|rest| rest.starts_with(':'));
+    let lacks_secret = [HandshakeStatus::AuthRequired, HandshakeStatus::MacMismatch].into_iter().any(is_of_secret);
     Some(if reason == Reject::NotAdmitted && lacks_secret { Reject::LinkSecret } else { reason })
 }
 
-fn fault(problem: String) -> NetError {
+fn net_error(problem: String) -> NetError {
     NetError { status: None, reason: None, problem }
 }

@@ -1,4 +1,4 @@
-//! The value of `pages.accent`. A colour on which text cannot be read is refused.
+//! Parses `pages.accent`, the accent colour of the web pages, and rejects colours with too little contrast for text.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ impl Accent {
             .ok_or_else(|| format!("{text:?} is not a valid color; expected a value such as #0b6a5c"))?;
         let contrast = light.contrast(WHITE);
         if contrast < MIN_CONTRAST {
-            let darker = light.until_readable(BLACK, WHITE);
+            let darker = light.adjust_for_contrast(BLACK, WHITE);
             // The contrast is truncated, not rounded: 4.49 must not read as 4.5.
             let contrast = (contrast * 10.0).floor() / 10.0;
             return Err(format!(
@@ -35,7 +35,7 @@ impl Accent {
                  is required; try {darker}"
             ));
         }
-        Ok(Accent { light, dark: light.until_readable(WHITE, DARK) })
+        Ok(Accent { light, dark: light.adjust_for_contrast(WHITE, DARK) })
     }
 
     /// The accent colour for pages with a white background, dark enough for readable text.
@@ -44,7 +44,7 @@ impl Accent {
     }
 
     /// The style sheet that follows `symbolon.css`.
-    pub fn style(self) -> String {
+    pub fn style_sheet(self) -> String {
         let Accent { light, dark } = self;
         format!(
             ":root {{ --accent: {light}; }}\n\
@@ -90,7 +90,7 @@ impl Colour {
     }
 
     /// The first colour on the way to `to` that has enough contrast with this background.
-    fn until_readable(self, to: Colour, ground: Colour) -> Colour {
+    fn adjust_for_contrast(self, to: Colour, ground: Colour) -> Colour {
         let part = |share: u32, at: usize| {
             let (from, to) = (u32::from(self.0[at]), u32::from(to.0[at]));
             u8::try_from((from * (100 - share) + to * share) / 100).unwrap_or(u8::MAX)

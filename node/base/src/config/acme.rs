@@ -64,7 +64,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Whether the node obtains and renews a certificate for `acme.names` from an ACME CA. It continues \
                   to use `tls.cert` for peers and all other names.",
         set: |s, v| {
-            s.acme.enabled = v.flag();
+            s.acme.enabled = v.into_bool();
             Ok(())
         },
     },
@@ -74,7 +74,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("false"),
         meaning: "Whether you accept the CA's terms of service. Required if `acme.enabled` is true.",
         set: |s, v| {
-            s.acme.accepts_terms = v.flag();
+            s.acme.accepts_terms = v.into_bool();
             Ok(())
         },
     },
@@ -84,21 +84,21 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "DNS names in the certificate, at most 16. Wildcards require the `dns-01` challenge. Defaults to \
                   the host of the issuer URL.",
-        set: |s, v| names(v).map(|names| s.acme.names = names),
+        set: |s, v| parse_names(v).map(|names| s.acme.names = names),
     },
     Opt {
         key: "acme.directory",
         kind: OptionKind::Text,
         default: Some(LETS_ENCRYPT),
         meaning: "Directory URL of the CA. Defaults to Let's Encrypt.",
-        set: |s, v| directory(v.text()).map(|url| s.acme.directory = url),
+        set: |s, v| parse_directory_url(v.into_text()).map(|url| s.acme.directory = url),
     },
     Opt {
         key: "acme.contact",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Email address at which the CA can contact you. Some CAs require one.",
-        set: |s, v| contact(v.text()).map(|address| s.acme.contact = address),
+        set: |s, v| parse_contact(v.into_text()).map(|address| s.acme.contact = address),
     },
     Opt {
         key: "acme.profile",
@@ -106,7 +106,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Certificate profile to request, such as `tlsserver` or `shortlived` at Let's Encrypt. If empty, \
                   the CA chooses.",
-        set: |s, v| profile(v.text()).map(|name| s.acme.profile = name),
+        set: |s, v| parse_profile(v.into_text()).map(|name| s.acme.profile = name),
     },
     Opt {
         key: "acme.challenge",
@@ -116,7 +116,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `http.listen`. `http-01`: it connects to port 80, which must lead to `acme.http_listen`. \
                   `dns-01`: it looks up a TXT record that `acme.dns_hook` creates.",
         set: |s, v| {
-            s.acme.challenge = match v.text().as_str() {
+            s.acme.challenge = match v.into_text().as_str() {
                 "http-01" => ChallengeKind::Http,
                 "dns-01" => ChallengeKind::Dns,
                 _ => ChallengeKind::TlsAlpn,
@@ -132,7 +132,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   requests to the issuer URL. With `http-01`, defaults to port 80 at the IP address of \
                   `http.listen`.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             let invalid =
                 |_| format!("{text:?} is not a valid IP address and port; expected a value such as 0.0.0.0:80");
             s.acme.http_listen = if text.is_empty() { None } else { Some(text.parse().map_err(invalid)?) };
@@ -191,7 +191,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Key ID for external account binding (EAB), if the CA requires it.",
         set: |s, v| {
-            s.acme.eab_key_id = v.text();
+            s.acme.eab_key_id = v.into_text();
             Ok(())
         },
     },
@@ -209,7 +209,7 @@ pub(super) const OPTIONS: &[Opt] = &[
 
 impl AcmeSettings {
     /// Whether the node orders a certificate that is valid for this host.
-    pub fn covers(&self, host: &str) -> bool {
+    pub fn covers_host(&self, host: &str) -> bool {
         self.enabled && self.names.iter().any(|name| name_matches(name, host))
     }
 
@@ -220,16 +220,16 @@ impl AcmeSettings {
 
     /// The CA's name, for pages.
     pub fn ca_name(&self) -> String {
-        if self.is_lets_encrypt() { "Let’s Encrypt".to_owned() } else { host(&self.directory) }
+        if self.is_lets_encrypt() { "Let’s Encrypt".to_owned() } else { url_host(&self.directory) }
     }
 
     fn is_lets_encrypt(&self) -> bool {
-        host(&self.directory).ends_with(".api.letsencrypt.org")
+        url_host(&self.directory).ends_with(".api.letsencrypt.org")
     }
 
     /// Why no order can succeed. These problems do not stop the node, because a new member inherits the section
     /// without the hook.
-    pub fn obstacle(&self) -> Option<String> {
+    pub fn blocking_problem(&self) -> Option<String> {
         if self.challenge == ChallengeKind::Dns && self.dns_hook.is_empty() {
             return Some("the dns-01 challenge requires acme.dns_hook: set it on this node and restart".to_owned());
         }
@@ -243,12 +243,12 @@ impl AcmeSettings {
     }
 
     /// Fills in the defaults that depend on other options, and resolves paths against `base`.
-    pub(super) fn complete(&mut self, base: &Path, issuer: &str, listen: SocketAddr) {
+    pub(super) fn fill_defaults(&mut self, base: &Path, issuer: &str, listen: SocketAddr) {
         for path in [&mut self.ca, &mut self.eab_secret_file].into_iter().flatten() {
             *path = base.join(&*path);
         }
         if self.names.is_empty() {
-            self.names.push(host(issuer));
+            self.names.push(url_host(issuer));
         }
         if self.challenge == ChallengeKind::Http {
             self.http_listen.get_or_insert(SocketAddr::new(listen.ip(), 80));
@@ -269,7 +269,7 @@ impl Settings {
 
     /// Whether users and apps see an ACME certificate at the issuer URL, once the first order has succeeded.
     pub fn has_acme_issuer(&self) -> bool {
-        self.acme.covers(&host(&self.issuer))
+        self.acme.covers_host(&url_host(&self.issuer))
     }
 
     /// Problems that appear only when `acme` options are combined with each other, or with other sections.
@@ -287,7 +287,7 @@ impl Settings {
             found.push(("acme.enabled", message.to_owned()));
         }
         let issuer = if self.issuer.is_empty() { &self.address } else { &self.issuer };
-        if acme.names.is_empty() && !is_dns_name(&host(issuer)) {
+        if acme.names.is_empty() && !is_dns_name(&url_host(issuer)) {
             let message = "is required, because the issuer URL has no DNS name: set cluster.issuer to a URL such as \
                            https://id.example.org, or list the names here";
             found.push(("acme.names", message.to_owned()));
@@ -304,7 +304,7 @@ impl Settings {
 }
 
 /// The host of a URL in lowercase; empty if it has none.
-pub fn host(url: &str) -> String {
+pub fn url_host(url: &str) -> String {
     urls::parsed_host(url).unwrap_or_default().to_ascii_lowercase()
 }
 
@@ -332,7 +332,7 @@ fn is_dns_name(name: &str) -> bool {
     name.len() <= 253 && name.split('.').all(is_label) && name.parse::<IpAddr>().is_err()
 }
 
-fn names(given: OptionValue) -> Result<Vec<String>, String> {
+fn parse_names(given: OptionValue) -> Result<Vec<String>, String> {
     let (given, mut names) = (given.list(), Vec::new());
     if given.len() > MAX_NAMES {
         return Err(format!("expected at most {MAX_NAMES} names, found {}", given.len()));
@@ -348,7 +348,7 @@ fn names(given: OptionValue) -> Result<Vec<String>, String> {
     Ok(names)
 }
 
-fn directory(url: String) -> Result<String, String> {
+fn parse_directory_url(url: String) -> Result<String, String> {
     let is_https = |uri: hyper::Uri| uri.scheme_str() == Some("https") && uri.host().is_some();
     match url.parse().is_ok_and(is_https) && !url.contains('@') {
         true => Ok(url),
@@ -361,14 +361,14 @@ pub(crate) fn is_profile_name(text: &str) -> bool {
     text.len() <= MAX_PROFILE_BYTES && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-fn profile(text: String) -> Result<String, String> {
+fn parse_profile(text: String) -> Result<String, String> {
     match is_profile_name(&text) {
         true => Ok(text),
         false => Err(format!("{text:?} is not a valid profile name; expected a value such as tlsserver")),
     }
 }
 
-fn contact(text: String) -> Result<String, String> {
+fn parse_contact(text: String) -> Result<String, String> {
     let address = text.strip_prefix("mailto:").unwrap_or(&text);
     let is_plain = |local: &str| !local.is_empty() && !local.contains([' ', ',', '?', '<']);
     let is_address = address.split_once('@').is_some_and(|(local, domain)| is_plain(local) && is_dns_name(domain));
@@ -377,3 +377,7 @@ fn contact(text: String) -> Result<String, String> {
         false => Err(format!("{text:?} is not a valid email address; expected a value such as admin@example.org")),
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::url_host as host;

@@ -26,13 +26,13 @@ pub struct ClusterFile {
 
 impl ClusterFile {
     /// The content of the file for this roster; `None` if the roster has no cluster key.
-    pub fn of(roster: &Roster) -> Option<ClusterFile> {
+    pub fn from_roster(roster: &Roster) -> Option<ClusterFile> {
         Some(ClusterFile { key: *roster.key()?, statements: roster.statements().cloned().collect() })
     }
 
     /// Whether this node joined by an invitation. If so, it also received the list of its peers.
     pub fn has_joined(&self, node: NodeId, crypto: &Crypto) -> bool {
-        Roster::of(self.key, &self.statements, crypto).invitation_of(node).is_some()
+        Roster::from_statements(self.key, &self.statements, crypto).invitation_of(node).is_some()
     }
 
     /// Reads the file; `None` if there is none.

@@ -8,13 +8,13 @@ use symbolon_core::state::text::check_name;
 use zeroize::Zeroizing;
 
 use super::options::{Opt, OptionKind, non_empty, number};
-use super::upstreams::group;
+use super::upstreams::parse_group_mapping;
 use crate::crypto::secret_text;
 use crate::formats::dn::Dn;
 
 /// The name that identifies the LDAP directory in the core, among issuers and in the audit log.
 const NAME: &str = "directory";
-/// The claims to which a person's LDAP attributes can be mapped.
+/// The claims to which a user's LDAP attributes can be mapped.
 const CLAIMS: &[&str] = &[
     "preferred_username",
     "name",
@@ -78,7 +78,7 @@ pub struct Secret(pub Zeroizing<String>);
 
 impl Secret {
     /// The password in this text, without a byte order mark and line ends.
-    pub(super) fn of(text: &str) -> Secret {
+    pub(super) fn from_text(text: &str) -> Secret {
         let normalized = secret_text::normalize(text.as_bytes());
         Secret(Zeroizing::new(String::from_utf8_lossy(&normalized).into_owned()))
     }
@@ -91,8 +91,8 @@ impl std::fmt::Debug for Secret {
 }
 
 impl DirectorySettings {
-    /// The directory as an upstream provider for the core, if people sign in with their directory passwords.
-    pub fn provider(&self) -> Option<Upstream> {
+    /// The directory as an upstream provider for the core, if users sign in with their directory passwords.
+    pub fn as_upstream(&self) -> Option<Upstream> {
         let provider = || Upstream {
             name: NAME.to_owned(),
             issuer: NAME.to_owned(),
@@ -115,7 +115,7 @@ impl DirectorySettings {
     }
 
     /// Contradictions between these options, each with the key that it is about.
-    pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn find_conflicts(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
         let has_base_dn = !self.people.is_empty() || !self.nodes.is_empty();
         if !self.urls.is_empty() && !has_base_dn {
@@ -157,7 +157,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "URLs of the LDAP servers, such as `ldaps://ldap.example.org`. They must be replicas of one \
                   directory, and are tried in order. `ldap://` connections are upgraded with StartTLS before any \
                   data is sent, unless `directory.plain` is set. If empty, LDAP is disabled.",
-        set: |s, v| urls(v.list()).map(|urls| s.directory.urls = urls),
+        set: |s, v| parse_urls(v.list()).map(|urls| s.directory.urls = urls),
     },
     Opt {
         key: "directory.plain",
@@ -166,7 +166,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Whether `ldap://` connections stay unencrypted instead of using StartTLS. The passwords of users \
                   then cross the network in plaintext, so use this only on a private network.",
         set: |s, v| {
-            s.directory.is_plain = v.flag();
+            s.directory.is_plain = v.into_bool();
             Ok(())
         },
     },
@@ -188,7 +188,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "DN that this node binds as to search for users. It needs only read access. If empty, the node \
                   binds anonymously.",
         set: |s, v| {
-            s.directory.bind_dn = v.text();
+            s.directory.bind_dn = v.into_text();
             Ok(())
         },
     },
@@ -210,7 +210,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Password for `directory.bind_dn`. Overrides `directory.password_file`. Set it with \
                   `SYMBOLON_DIRECTORY__PASSWORD`, because the configuration file is often readable by other users.",
         set: |s, v| {
-            s.directory.password = Secret::of(&Zeroizing::new(v.text()));
+            s.directory.password = Secret::from_text(&Zeroizing::new(v.into_text()));
             Ok(())
         },
     },
@@ -231,7 +231,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Maximum number of concurrent password checks against the directory. Further checks wait in a \
                   short queue.",
         set: |s, v| {
-            s.directory.connections = v.count();
+            s.directory.connections = v.into_usize();
             Ok(())
         },
     },
@@ -241,7 +241,7 @@ pub const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Base DN for user searches, such as `ou=people,dc=example,dc=org`.",
         set: |s, v| {
-            s.directory.people = v.text();
+            s.directory.people = v.into_text();
             Ok(())
         },
     },
@@ -250,7 +250,7 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("(|(objectClass=person)(objectClass=nsPerson))"),
         meaning: "LDAP filter that selects the users who may sign in. Computer accounts are always excluded.",
-        set: |s, v| filter(v.text()).map(|filter| s.directory.filter = filter),
+        set: |s, v| validate_filter(v.into_text()).map(|filter| s.directory.filter = filter),
     },
     Opt {
         key: "directory.login",
@@ -260,7 +260,7 @@ pub const OPTIONS: &[Opt] = &[
                   is the fallback for `preferred_username`. Defaults to `uid`, or to `sAMAccountName` and \
                   `userPrincipalName` for Active Directory.",
         set: |s, v| {
-            s.directory.login = v.list().into_iter().map(attribute).collect::<Result<_, String>>()?;
+            s.directory.login = v.list().into_iter().map(parse_attribute).collect::<Result<_, String>>()?;
             Ok(())
         },
     },
@@ -272,8 +272,8 @@ pub const OPTIONS: &[Opt] = &[
                   `objectGUID` for Active Directory. FreeIPA also provides `ipaUniqueID`. Do not change it after \
                   users have signed in: they would be treated as new users.",
         set: |s, v| {
-            let name = v.text();
-            s.directory.id = if name.is_empty() { name } else { attribute(name)? };
+            let name = v.into_text();
+            s.directory.id = if name.is_empty() { name } else { parse_attribute(name)? };
             Ok(())
         },
     },
@@ -284,7 +284,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. Display names and \
                   `email` are updated at each sign-in; the others are applied only at the first.",
         set: |s, v| {
-            let claims = v.list().iter().map(|text| claim(text)).collect::<Result<Vec<_>, String>>()?;
+            let claims = v.list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<Vec<_>, String>>()?;
             s.directory.claims = claims;
             Ok(())
         },
@@ -296,7 +296,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Whether email addresses from the directory are reported to apps as verified. Leave this disabled \
                   if users can change their own address.",
         set: |s, v| {
-            s.directory.trusts_email = v.flag();
+            s.directory.trusts_email = v.into_bool();
             Ok(())
         },
     },
@@ -306,7 +306,7 @@ pub const OPTIONS: &[Opt] = &[
         default: Some("memberOf"),
         meaning: "User attribute that lists the user's groups. Nested groups and the Active Directory primary group \
                   are also resolved.",
-        set: |s, v| attribute(v.text()).map(|name| s.directory.groups_attribute = name),
+        set: |s, v| parse_attribute(v.into_text()).map(|name| s.directory.groups_attribute = name),
     },
     Opt {
         key: "directory.groups_base",
@@ -316,7 +316,7 @@ pub const OPTIONS: &[Opt] = &[
                   If empty, the node searches each subtree listed in `directory.groups`, and the parent entry of \
                   each group listed there.",
         set: |s, v| {
-            s.directory.groups_base = v.text();
+            s.directory.groups_base = v.into_text();
             Ok(())
         },
     },
@@ -334,7 +334,7 @@ pub const OPTIONS: &[Opt] = &[
         set: |s, v| {
             let (branches, pairs): (Vec<String>, Vec<String>) =
                 v.list().into_iter().partition(|text| is_subtree(text));
-            s.directory.groups = pairs.iter().map(|text| group(text)).collect::<Result<_, String>>()?;
+            s.directory.groups = pairs.iter().map(|text| parse_group_mapping(text)).collect::<Result<_, String>>()?;
             s.directory.group_branches = branches;
             Ok(())
         },
@@ -356,7 +356,7 @@ pub const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Kerberos realm of the directory's users, such as `EXAMPLE.ORG`. It is case-sensitive. Each node \
                   also needs `kerberos.keytab`. If empty, Kerberos sign-in is disabled.",
-        set: |s, v| realm(v.text()).map(|realm| s.directory.kerberos_realm = realm),
+        set: |s, v| parse_realm(v.into_text()).map(|realm| s.directory.kerberos_realm = realm),
     },
     Opt {
         key: "directory.kerberos_attribute",
@@ -365,8 +365,8 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Attribute that contains a user's Kerberos principal, with or without the realm. Users must not be \
                   able to change it. Defaults to `krbPrincipalName`, or to `sAMAccountName` for Active Directory.",
         set: |s, v| {
-            let name = v.text();
-            s.directory.kerberos_attribute = if name.is_empty() { name } else { attribute(name)? };
+            let name = v.into_text();
+            s.directory.kerberos_attribute = if name.is_empty() { name } else { parse_attribute(name)? };
             Ok(())
         },
     },
@@ -377,7 +377,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Whether the sign-in page requests a Kerberos ticket only after the user chooses Kerberos, instead \
                   of automatically.",
         set: |s, v| {
-            s.directory.is_kerberos_manual = v.flag();
+            s.directory.is_kerberos_manual = v.into_bool();
             Ok(())
         },
     },
@@ -388,7 +388,7 @@ pub const OPTIONS: &[Opt] = &[
         meaning: "Symbolon group for the users whom FreeIPA's HBAC rules allow to use `directory.hbac_service` on \
                   the issuer's host. It is updated at each sign-in and recheck. If empty, the rules are not read.",
         set: |s, v| {
-            let name = v.text();
+            let name = v.into_text();
             if !name.is_empty() {
                 check_name("group", &name).map_err(|invalid| invalid.problem)?;
             }
@@ -401,7 +401,7 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the HBAC service that represents Symbolon in FreeIPA.",
-        set: |s, v| non_empty(v.text()).map(|name| s.directory.hbac_service = name),
+        set: |s, v| non_empty(v.into_text()).map(|name| s.directory.hbac_service = name),
     },
     Opt {
         key: "directory.nodes",
@@ -411,7 +411,7 @@ pub const OPTIONS: &[Opt] = &[
                   `cn=topology,cn=ipa,cn=etc,dc=example,dc=org` for FreeIPA. These hosts are allowed in addition to \
                   `gossip.allowed_nodes`. If empty, the directory does not control which nodes are allowed.",
         set: |s, v| {
-            s.directory.nodes = v.text();
+            s.directory.nodes = v.into_text();
             Ok(())
         },
     },
@@ -420,7 +420,7 @@ pub const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("(objectClass=ipaReplTopoSegment)"),
         meaning: "LDAP filter that selects the entries under `directory.nodes`.",
-        set: |s, v| filter(v.text()).map(|filter| s.directory.nodes_filter = filter),
+        set: |s, v| validate_filter(v.into_text()).map(|filter| s.directory.nodes_filter = filter),
     },
     Opt {
         key: "directory.nodes_attributes",
@@ -428,7 +428,7 @@ pub const OPTIONS: &[Opt] = &[
         default: Some("ipaReplTopoSegmentLeftNode, ipaReplTopoSegmentRightNode"),
         meaning: "Attributes that contain the host names of allowed nodes. They are compared with the host in each \
                   node's `http.address`.",
-        set: |s, v| attributes(v.list()).map(|names| s.directory.nodes_attributes = names),
+        set: |s, v| parse_attributes(v.list()).map(|names| s.directory.nodes_attributes = names),
     },
     Opt {
         key: "directory.nodes_interval_s",
@@ -456,14 +456,14 @@ pub const KERBEROS_OPTIONS: &[Opt] = &[Opt {
     },
 }];
 
-fn realm(text: String) -> Result<String, String> {
+fn parse_realm(text: String) -> Result<String, String> {
     match text.bytes().all(|byte| byte.is_ascii_graphic() && !b"@/\\:".contains(&byte)) {
         true => Ok(text),
         false => Err(format!("{text:?} is not a valid Kerberos realm; expected a value such as EXAMPLE.ORG")),
     }
 }
 
-fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
+fn parse_urls(urls: Vec<String>) -> Result<Vec<String>, String> {
     let is_server = |url: &String| {
         let rest = url.strip_prefix("ldaps://").or_else(|| url.strip_prefix("ldap://"));
         let authority: Option<hyper::http::uri::Authority> = rest.and_then(|rest| rest.parse().ok());
@@ -477,23 +477,23 @@ fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
     }
 }
 
-fn filter(text: String) -> Result<String, String> {
+fn validate_filter(text: String) -> Result<String, String> {
     match text.starts_with('(') && ldap3::parse_filter(&text).is_ok() {
         true => Ok(text),
         false => Err(format!("{text:?} is not a valid LDAP filter; expected a value such as (objectClass=person)")),
     }
 }
 
-fn attributes(names: Vec<String>) -> Result<Vec<String>, String> {
+fn parse_attributes(names: Vec<String>) -> Result<Vec<String>, String> {
     match names.is_empty() {
         true => Err("must contain at least one attribute".to_owned()),
-        false => names.into_iter().map(attribute).collect(),
+        false => names.into_iter().map(parse_attribute).collect(),
     }
 }
 
 /// Validates an LDAP attribute name (RFC 4512, section 2.5). The name is used in search filters, where other characters
 /// have a special meaning.
-fn attribute(name: String) -> Result<String, String> {
+fn parse_attribute(name: String) -> Result<String, String> {
     let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
     match non_empty(name)? {
         name if name.bytes().all(is_name_byte) => Ok(name),
@@ -505,7 +505,7 @@ fn attribute(name: String) -> Result<String, String> {
 /// precedes the last `=`.
 fn is_subtree(text: &str) -> bool {
     let before = text.rsplit_once('=').map_or(text, |(before, _)| before);
-    Dn::parse(text).is_some_and(|name| name.is_deep()) && Dn::parse(before).is_none()
+    Dn::parse(text).is_some_and(|name| name.has_multiple_rdns()) && Dn::parse(before).is_none()
 }
 
 /// An entry of `directory.groups` in the form by which the core recognizes a mapping: only a mapping contains ` = `.
@@ -513,11 +513,11 @@ pub(super) fn normalize_group(text: &str) -> Result<String, String> {
     match is_subtree(text) {
         true if text.contains(" = ") => Ok(text.split('=').map(str::trim).collect::<Vec<_>>().join("=")),
         true => Ok(text.to_owned()),
-        false => group(text).map(|(theirs, ours)| format!("{theirs} = {ours}")),
+        false => parse_group_mapping(text).map(|(theirs, ours)| format!("{theirs} = {ours}")),
     }
 }
 
-fn claim(text: &str) -> Result<(String, String), String> {
+fn parse_claim_mapping(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, name)| (claim.trim().to_owned(), name.trim().to_owned()));
     let known = pair.filter(|(claim, _)| CLAIMS.contains(&claim.as_str()));
     let error = || {
@@ -527,5 +527,5 @@ fn claim(text: &str) -> Result<(String, String), String> {
         )
     };
     let (claim, name) = known.ok_or_else(error)?;
-    Ok((claim, attribute(name)?))
+    Ok((claim, parse_attribute(name)?))
 }

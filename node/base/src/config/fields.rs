@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use symbolon_core::state::{GeneralKey, SectionName, SettingValue};
 
 use super::options::{self, OptionKind, OptionValue};
-use super::sections::table_of;
+use super::sections::table_name;
 use super::upstreams;
 
 /// The write-only keys, each with a description that mentions no file.
@@ -21,25 +21,25 @@ const SECRETS: [(&str, &str); 5] = [
 ];
 
 /// The options that name a file, and whose key contains that file's content.
-const UPLOADS: [(&str, Upload, &str); 4] = [
+const UPLOADS: [(&str, UploadKind, &str); 4] = [
     (
         "mail.ca",
-        Upload::Pem,
+        UploadKind::Pem,
         "CA certificates used to verify the mail server, or the server's own certificate, in PEM format. Defaults to \
          the system trust store.",
     ),
     (
         "directory.ca",
-        Upload::Pem,
+        UploadKind::Pem,
         "CA certificates used to verify the LDAP servers, or the servers' own certificates, in PEM format. Defaults \
          to the system trust store.",
     ),
     (
         "pages.logo",
-        Upload::Image,
+        UploadKind::Image,
         "Logo shown next to the site name: a PNG, JPEG, WebP or SVG image of at most 63 KiB, in base64.",
     ),
-    ("pages.dark_logo", Upload::Image, "Logo for dark mode, with the same limits as `pages.logo`."),
+    ("pages.dark_logo", UploadKind::Image, "Logo for dark mode, with the same limits as `pages.logo`."),
 ];
 
 /// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.
@@ -55,7 +55,7 @@ const KEYCLOAK: [(&str, OptionKind, &str); 2] = [
 
 /// One key of a section.
 #[derive(Clone, Copy, Debug)]
-pub struct Field {
+pub struct SectionField {
     /// The key, without the name of its section.
     pub key: &'static str,
     /// The type of the value. It is never [`OptionKind::Path`].
@@ -65,7 +65,7 @@ pub struct Field {
     /// Whether the value is write-only.
     pub is_secret: bool,
     /// Set if the value is the content of a file.
-    pub upload: Option<Upload>,
+    pub upload: Option<UploadKind>,
     /// The types of provider to which the key applies; empty if it is not restricted.
     pub types: &'static [&'static str],
     /// A description for administrators.
@@ -74,7 +74,7 @@ pub struct Field {
 
 /// The kind of file whose content a key contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Upload {
+pub enum UploadKind {
     /// Certificates, as text.
     Pem,
     /// An image, in base64.
@@ -82,53 +82,55 @@ pub enum Upload {
 }
 
 /// The keys of a section, in the order of the documentation.
-pub fn fields(section: &SectionName) -> Vec<Field> {
-    let table = table_of(section);
+pub fn fields(section: &SectionName) -> Vec<SectionField> {
+    let table = table_name(section);
     if let SectionName::Upstream(_) = section {
         let known = upstreams::FIELDS.iter().filter(|field| field.key != "name");
-        return known.filter_map(|it| Field::of(table, it.key, it.kind, it.default, it.meaning)).collect();
+        return known
+            .filter_map(|it| SectionField::from_option(table, it.key, it.kind, it.default, it.meaning))
+            .collect();
     }
     if *section == SectionName::Keycloak {
         return KEYCLOAK
             .into_iter()
-            .filter_map(|(key, kind, about)| Field::of(table, key, kind, None, about))
+            .filter_map(|(key, kind, about)| SectionField::from_option(table, key, kind, None, about))
             .collect();
     }
     if let SectionName::General(section) = section {
         let field = |key: &GeneralKey| {
             let number = key.number.as_ref().map(|(unit, range)| options::number(unit, *range.start(), *range.end()));
             let default = (!key.replaces_option).then_some(key.default);
-            Field::of(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
+            SectionField::from_option(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
         };
         return section.keys().filter_map(field).collect();
     }
     let of_option = |option: &'static options::Opt| {
         let key = option.key.strip_prefix(table)?.strip_prefix('.')?;
         let is_local = key == "texts" || key.starts_with("nodes");
-        Field::of(table, key, option.kind, option.default, option.meaning).filter(|_| !is_local)
+        SectionField::from_option(table, key, option.kind, option.default, option.meaning).filter(|_| !is_local)
     };
     options::all().filter_map(of_option).collect()
 }
 
-impl Field {
+impl SectionField {
     /// `None` for a path that has no counterpart in the replicated settings.
-    fn of(
+    fn from_option(
         table: &str,
         key: &'static str,
         kind: OptionKind,
         default: Option<&'static str>,
         meaning: &'static str,
-    ) -> Option<Field> {
+    ) -> Option<SectionField> {
         let is_this = |option: &str| option.split_once('.') == Some((table, key));
         let secret = SECRETS.iter().find(|(option, _)| is_this(option));
         let upload = UPLOADS.iter().find(|(option, ..)| is_this(option));
-        let field = Field {
+        let field = SectionField {
             key,
             kind: if upload.is_some() { OptionKind::Text } else { kind },
             default: default.unwrap_or_default(),
             is_secret: secret.is_some(),
             upload: upload.map(|(_, upload, _)| *upload),
-            types: if table == upstreams::SECTION { upstreams::types_of(key) } else { &[] },
+            types: if table == upstreams::SECTION { upstreams::applicable_types(key) } else { &[] },
             description: secret.map(|(_, text)| *text).or(upload.map(|(.., text)| *text)).unwrap_or(meaning),
         };
         (field.kind != OptionKind::Path).then_some(field)
@@ -136,10 +138,10 @@ impl Field {
 
     /// The default, as the admin API would represent it; null for a number without one.
     pub fn default_value(&self) -> Value {
-        self.default_given().map_or(Value::Null, |given| to_json(&given.into()))
+        self.default_option_value().map_or(Value::Null, |given| to_json(&given.into()))
     }
 
-    pub(super) fn default_given(&self) -> Option<OptionValue> {
+    pub(super) fn default_option_value(&self) -> Option<OptionValue> {
         self.kind.parse(self.default).ok()
     }
 
@@ -154,12 +156,14 @@ impl Field {
             Value::String(text) => OptionValue::Text(text.clone()),
             _ if self.is_secret => return Err("must be a string".to_owned()),
             Value::Bool(flag) => OptionValue::Flag(*flag),
-            Value::Number(number) => OptionValue::Number(number.as_u64().ok_or_else(|| self.kind.expected(number))?),
+            Value::Number(number) => {
+                OptionValue::Number(number.as_u64().ok_or_else(|| self.kind.mismatch_message(number))?)
+            }
             Value::Array(items) => {
                 let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
-                OptionValue::List(texts.ok_or_else(|| self.kind.expected("an array with non-string values"))?)
+                OptionValue::List(texts.ok_or_else(|| self.kind.mismatch_message("an array with non-string values"))?)
             }
-            Value::Object(_) => return Err(self.kind.expected("an object")),
+            Value::Object(_) => return Err(self.kind.mismatch_message("an object")),
         };
         self.kind.check(given).map(|given| Some(given.into())).map_err(|problem| match self.kind {
             // Forms can translate this message, unlike that of the configuration file.
@@ -178,3 +182,7 @@ pub fn to_json(value: &SettingValue) -> Value {
         SettingValue::List(items) => json!(items),
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{SectionField as Field, UploadKind as Upload};

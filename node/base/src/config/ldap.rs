@@ -31,7 +31,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "IP address and port on which apps connect with LDAP over TLS (LDAPS), such as `0.0.0.0:6636`. It \
                   uses the same certificates as `http.listen`. If empty, LDAPS is disabled.",
-        set: |s, v| address(v).map(|address| s.ldap.listen = address),
+        set: |s, v| parse_address(v).map(|address| s.ldap.listen = address),
     },
     Opt {
         key: "ldap.starttls_listen",
@@ -39,7 +39,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "IP address and port on which apps connect with LDAP and then use StartTLS, such as \
                   `0.0.0.0:3389`. If empty, this port is disabled.",
-        set: |s, v| address(v).map(|address| s.ldap.starttls_listen = address),
+        set: |s, v| parse_address(v).map(|address| s.ldap.starttls_listen = address),
     },
     Opt {
         key: "ldap.url",
@@ -48,7 +48,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "URL at which apps reach this node's LDAP server, such as `ldaps://ldap.example.org:636`. It \
                   appears in the settings of LDAP apps. Defaults to the host of `http.address` with the port of \
                   `ldap.listen`, or else of `ldap.starttls_listen`.",
-        set: |s, v| url(v.text()).map(|url| s.ldap.url = url),
+        set: |s, v| parse_url(v.into_text()).map(|url| s.ldap.url = url),
     },
     Opt {
         key: "ldap.allow_tls12",
@@ -56,7 +56,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("false"),
         meaning: "Accept TLS 1.2 on the LDAP ports, for appliances that do not support TLS 1.3.",
         set: |s, v| {
-            s.ldap.allow_tls12 = v.flag();
+            s.ldap.allow_tls12 = v.into_bool();
             Ok(())
         },
     },
@@ -67,7 +67,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Accept binds without TLS on `ldap.starttls_listen`. Passwords are then sent unencrypted, so set \
                   this only if a proxy terminates TLS or the connections never leave the machine.",
         set: |s, v| {
-            s.ldap.allow_plain = v.flag();
+            s.ldap.allow_plain = v.into_bool();
             Ok(())
         },
     },
@@ -78,7 +78,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "List the base DNs of all LDAP apps before a bind, for clients that detect their base DN. This \
                   reveals the apps' IDs to anonymous clients.",
         set: |s, v| {
-            s.ldap.publish_base_dns = v.flag();
+            s.ldap.publish_base_dns = v.into_bool();
             Ok(())
         },
     },
@@ -89,7 +89,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Publish the schema at `cn=Subschema`, for LDAP browsers. Some libraries then refuse to request \
                   attributes that the schema lacks.",
         set: |s, v| {
-            s.ldap.publish_schema = v.flag();
+            s.ldap.publish_schema = v.into_bool();
             Ok(())
         },
     },
@@ -100,7 +100,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Maximum number of open connections on each LDAP port. At the limit, a new connection replaces an \
                   idle one from the network with the most connections.",
         set: |s, v| {
-            s.ldap.connections = v.count();
+            s.ldap.connections = v.into_usize();
             Ok(())
         },
     },
@@ -116,13 +116,13 @@ pub(super) const OPTIONS: &[Opt] = &[
     },
 ];
 
-fn address(given: OptionValue) -> Result<Option<SocketAddr>, String> {
-    let text = given.text();
+fn parse_address(given: OptionValue) -> Result<Option<SocketAddr>, String> {
+    let text = given.into_text();
     let invalid = |_| format!("{text:?} is not a valid IP address and port; expected a value such as 0.0.0.0:6636");
     if text.is_empty() { Ok(None) } else { text.parse().map(Some).map_err(invalid) }
 }
 
-fn url(text: String) -> Result<String, String> {
+fn parse_url(text: String) -> Result<String, String> {
     let place = text.strip_prefix("ldaps://").or_else(|| text.strip_prefix("ldap://")).unwrap_or_default();
     let is_plain = place.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
     let has_host = url::Url::parse(&text).is_ok_and(|url| url.has_host());
@@ -136,12 +136,12 @@ fn url(text: String) -> Result<String, String> {
 
 impl LdapSettings {
     /// The number of ports.
-    pub fn ports(&self) -> usize {
+    pub fn port_count(&self) -> usize {
         self.listen.iter().chain(&self.starttls_listen).count()
     }
 
     /// Fills in the default URL from the node's origin.
-    pub(super) fn announce(&mut self, origin: &str) {
+    pub(super) fn fill_default_url(&mut self, origin: &str) {
         let (scheme, listen) = match (self.listen, self.starttls_listen) {
             (Some(listen), _) => ("ldaps", listen),
             (None, Some(listen)) => ("ldap", listen),
@@ -154,7 +154,7 @@ impl LdapSettings {
     }
 
     /// The options that cannot work on a node without a certificate.
-    pub(super) fn contradictions(&self, is_plain: bool) -> Option<(&'static str, String)> {
+    pub(super) fn find_conflicts(&self, is_plain: bool) -> Option<(&'static str, String)> {
         let key = match (self.listen, self.starttls_listen) {
             (Some(_), _) => "ldap.listen",
             (None, Some(_)) if !self.allow_plain => "ldap.starttls_listen",

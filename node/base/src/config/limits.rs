@@ -12,7 +12,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Maximum number of password hashes computed concurrently. Each uses one CPU core and 19 MiB of \
                   memory. Further requests wait in a short queue.",
         set: |s, v| {
-            s.password_hashes = v.count();
+            s.password_hashes = v.into_usize();
             Ok(())
         },
     },
@@ -23,7 +23,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Maximum number of open connections from clients and peers. At the limit, a new connection \
                   replaces an idle one from the network with the most connections.",
         set: |s, v| {
-            s.connections = v.count();
+            s.connections = v.into_usize();
             Ok(())
         },
     },
@@ -45,7 +45,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   HTTP so that probes need no certificate. For example, `127.0.0.1:9090`, or `0.0.0.0:9090` in a \
                   container. If empty, these endpoints are served only on `http.listen`.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             let address = || {
                 text.parse().map_err(|_| {
                     format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:9090")
@@ -63,7 +63,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `warn`: problems that were handled. `info`: notable events. `debug` and `trace`: details for \
                   troubleshooting.",
         set: |s, v| {
-            s.log_level = v.text();
+            s.log_level = v.into_text();
             Ok(())
         },
     },
@@ -73,7 +73,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("text"),
         meaning: "Log format: human-readable text, or one JSON object per line.",
         set: |s, v| {
-            s.log_json = v.text() == "json";
+            s.log_json = v.into_text() == "json";
             Ok(())
         },
     },
@@ -94,7 +94,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("64"),
         meaning: "Maximum combined size of the two recording files. The oldest events are discarded first.",
         set: |s, v| {
-            s.record_max_bytes = v.count() as u64 * 1_000_000;
+            s.record_max_bytes = v.into_usize() as u64 * 1_000_000;
             Ok(())
         },
     },

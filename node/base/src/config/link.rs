@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use hyper::http::uri::Authority;
-use symbolon_core::link::{InvalidSecret, Mode, Secret, Secrets};
+use symbolon_core::link::{InvalidSecret, Secret, SecretMode, Secrets};
 
 use crate::crypto::secret_text;
 use crate::formats::urls;
@@ -16,7 +16,7 @@ pub const MAX_SECRET_BYTES: u64 = 4096;
 pub struct LinkSettings {
     pub listen: Option<SocketAddr>,
     pub address: String,
-    pub mode: Mode,
+    pub mode: SecretMode,
     pub secret_file: Option<PathBuf>,
     pub previous_secret_file: Option<PathBuf>,
     /// The secrets from environment variables, which take precedence over the files.
@@ -54,7 +54,7 @@ impl LinkSettings {
     /// # Errors
     /// A file that cannot be read, or that others can read; a short secret; secrets that contradict each other. These
     /// are errors even while the mode is off.
-    pub fn secrets(&self) -> Result<Secrets, SecretError> {
+    pub fn load_secrets(&self) -> Result<Secrets, SecretError> {
         let read = |given: &Option<Secret>, key, path: &Option<PathBuf>| match (given, path) {
             (Some(secret), _) => Ok(Some(secret.clone())),
             (None, Some(path)) => read(key, path).map(Some),
@@ -87,9 +87,9 @@ impl LinkSettings {
 
     pub(super) fn set_mode(&mut self, word: &str) {
         self.mode = match word {
-            "required" => Mode::Required,
-            "permissive" => Mode::Permissive,
-            _ => Mode::Off,
+            "required" => SecretMode::Required,
+            "permissive" => SecretMode::Permissive,
+            _ => SecretMode::Off,
         };
     }
 
@@ -101,12 +101,12 @@ impl LinkSettings {
             _ => return None,
         };
         let secret =
-            Secret::new(secret_text::normalize(value.as_bytes()).trim_ascii()).map_err(|flaw| flaw.to_string());
+            Secret::new(secret_text::normalize(value.as_bytes()).trim_ascii()).map_err(|error| error.to_string());
         Some(secret.map(|secret| *place = Some(secret)))
     }
 
     /// Fills in the address at which peers reach the link port, from the node's origin.
-    pub(super) fn announce(&mut self, origin: &str) {
+    pub(super) fn fill_default_address(&mut self, origin: &str) {
         let Some(listen) = self.listen else { return self.address.clear() };
         if self.address.is_empty() {
             let host = urls::parsed_host(origin);
@@ -116,13 +116,13 @@ impl LinkSettings {
     }
 
     /// The settings after a reload. A running node applies everything but the port.
-    pub(super) fn reloaded(&self, new: LinkSettings) -> LinkSettings {
+    pub(super) fn after_reload(&self, new: LinkSettings) -> LinkSettings {
         LinkSettings { listen: self.listen, address: self.address.clone(), ..new }
     }
 }
 
 fn read(key: &'static str, path: &Path) -> Result<Secret, SecretError> {
     let text = secret_text::read(path, MAX_SECRET_BYTES);
-    let text = text.map_err(|flaw| SecretError::File { key, path: path.to_owned(), flaw })?;
-    Secret::new(text.trim_ascii()).map_err(|flaw| SecretError::Secret { key, path: path.to_owned(), flaw })
+    let text = text.map_err(|error| SecretError::File { key, path: path.to_owned(), flaw: error })?;
+    Secret::new(text.trim_ascii()).map_err(|error| SecretError::Secret { key, path: path.to_owned(), flaw: error })
 }

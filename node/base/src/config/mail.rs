@@ -102,7 +102,7 @@ impl MailServer {
 }
 
 impl MailOAuth {
-    fn contradictions(&self) -> Vec<(&'static str, String)> {
+    fn find_conflicts(&self) -> Vec<(&'static str, String)> {
         let has_secret = self.client_secret_file.is_some() || !self.client_secret.0.is_empty();
         let has_refresh_token = self.refresh_token_file.is_some() || !self.refresh_token.0.is_empty();
         let mut found = Vec::new();
@@ -156,7 +156,7 @@ impl MailSettings {
     }
 
     /// Contradictions between these options, each with the key that it is about.
-    pub(super) fn contradictions(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn find_conflicts(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
         let is_used = self.from.is_some() || !self.user.is_empty();
         if self.server.is_none() && is_used {
@@ -183,7 +183,7 @@ impl MailSettings {
         if self.is_plain && (has_ca || self.server.as_ref().is_none_or(|server| server.is_tls)) {
             found.push(("mail.plain", "requires an smtp:// URL in mail.server, and conflicts with mail.ca".into()));
         }
-        found.extend(self.oauth.contradictions());
+        found.extend(self.oauth.find_conflicts());
         found
     }
 }
@@ -198,7 +198,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `smtp://mail.example.org` (STARTTLS, port 587). TLS is required, except with `mail.plain`, or \
                   for an `smtp://` server on a loopback address when `mail.ca` is not set. If empty, no email is sent.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             s.mail.server = if text.trim().is_empty() { None } else { Some(MailServer::parse(&text)?) };
             Ok(())
         },
@@ -210,7 +210,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Sender address, such as `login@example.org` or `Example <login@example.org>`. The display name \
                   defaults to the site name (`pages.name`).",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             s.mail.from = if text.trim().is_empty() { None } else { Some(Sender::parse(&text)?) };
             Ok(())
         },
@@ -221,7 +221,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Username for SMTP authentication. If empty, the node does not authenticate.",
         set: |s, v| {
-            s.mail.user = v.text().trim().to_owned();
+            s.mail.user = v.into_text().trim().to_owned();
             Ok(())
         },
     },
@@ -243,7 +243,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Password for `mail.user`. Overrides `mail.password_file`. Set it with `SYMBOLON_MAIL__PASSWORD`, \
                   because the configuration file is often readable by other users.",
         set: |s, v| {
-            s.mail.password = Secret::of(&zeroize::Zeroizing::new(v.text()));
+            s.mail.password = Secret::from_text(&zeroize::Zeroizing::new(v.into_text()));
             Ok(())
         },
     },
@@ -265,7 +265,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Whether to connect to an `smtp://` server without TLS. Emails with sign-in links, and any \
                   credentials, then cross the network in plaintext, so use this only on a private network.",
         set: |s, v| {
-            s.mail.is_plain = v.flag();
+            s.mail.is_plain = v.into_bool();
             Ok(())
         },
     },
@@ -276,7 +276,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "OAuth token endpoint of the mail provider. If set, the node authenticates as `mail.user` with an \
                   access token (XOAUTH2) instead of a password. The endpoint is verified with `outgoing.ca`.",
         set: |s, v| {
-            s.mail.oauth.token_url = token_url(v.text().trim())?;
+            s.mail.oauth.token_url = token_url(v.into_text().trim())?;
             Ok(())
         },
     },
@@ -286,7 +286,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Client ID for `mail.oauth_token_url`.",
         set: |s, v| {
-            s.mail.oauth.client_id = v.text().trim().to_owned();
+            s.mail.oauth.client_id = v.into_text().trim().to_owned();
             Ok(())
         },
     },
@@ -308,7 +308,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Client secret for `mail.oauth_token_url`. Overrides `mail.oauth_client_secret_file`. Set it with \
                   `SYMBOLON_MAIL__OAUTH_CLIENT_SECRET`.",
         set: |s, v| {
-            s.mail.oauth.client_secret = Secret::of(&zeroize::Zeroizing::new(v.text()));
+            s.mail.oauth.client_secret = Secret::from_text(&zeroize::Zeroizing::new(v.into_text()));
             Ok(())
         },
     },
@@ -319,7 +319,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Scope of the access token, such as `https://outlook.office365.com/.default`. If empty, no scope \
                   is requested.",
         set: |s, v| {
-            s.mail.oauth.scope = v.text().trim().to_owned();
+            s.mail.oauth.scope = v.into_text().trim().to_owned();
             Ok(())
         },
     },
@@ -341,7 +341,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Refresh token for `mail.oauth_token_url`. Overrides `mail.oauth_refresh_token_file`. Set it with \
                   `SYMBOLON_MAIL__OAUTH_REFRESH_TOKEN`.",
         set: |s, v| {
-            s.mail.oauth.refresh_token = Secret::of(&zeroize::Zeroizing::new(v.text()));
+            s.mail.oauth.refresh_token = Secret::from_text(&zeroize::Zeroizing::new(v.into_text()));
             Ok(())
         },
     },

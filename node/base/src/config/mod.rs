@@ -49,8 +49,8 @@ pub use mail::{MailOAuth, MailServer, MailSettings};
 use options::{Opt, OptionValue};
 pub use pages::MAX_LANGUAGES;
 pub use proxy::ProxySettings;
-pub use read::{PREFIX, is_variable, parse, read, variables};
-pub use text_files::{decode_text, parse_toml, text};
+pub use read::{PREFIX, is_variable, parse, parse_env_file, read};
+pub use text_files::{decode_text, parse_toml, read_text};
 pub use users::{UsersError, parse_users, parse_users_with_warnings, suggest_admin_group, warn_if_no_admin_group};
 
 /// All settings of a node. Paths are relative to the directory of the file until [`parse`] has resolved them.
@@ -255,7 +255,7 @@ impl Settings {
     }
 
     /// Problems that appear only when options are combined. Each has the key to which it belongs.
-    pub(crate) fn contradictions(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn find_conflicts(&self) -> Vec<(&'static str, String)> {
         let mut found = Vec::new();
         if self.plain && !self.allow_plain && !self.listen.ip().is_loopback() {
             let message = format!(
@@ -276,13 +276,13 @@ impl Settings {
         if self.gossip.heartbeat < self.gossip.interval {
             found.push(("gossip.heartbeat_ms", "must not be less than gossip.interval_ms".to_owned()));
         }
-        found.extend(self.directory.contradictions());
+        found.extend(self.directory.find_conflicts());
         let hbac_group = &self.directory.hbac_group;
         if !hbac_group.is_empty() && [&self.admin_group, &self.helper_group].contains(&hbac_group) {
             found.push(("directory.hbac_group", "must not be the administrator or help desk group".to_owned()));
         }
-        found.extend(self.mail.contradictions());
-        found.extend(self.ldap.contradictions(self.plain));
+        found.extend(self.mail.find_conflicts());
+        found.extend(self.ldap.find_conflicts(self.plain));
         found
     }
 
@@ -296,11 +296,11 @@ impl Settings {
     }
 
     /// The files with the CA certificates that verify client certificates, and with their revocation lists.
-    pub fn authorities(&self) -> (Option<&Path>, Option<&Path>) {
+    pub fn client_ca_files(&self) -> (Option<&Path>, Option<&Path>) {
         (self.mtls_ca.as_deref(), self.mtls_revoked.as_deref())
     }
 
-    pub(crate) fn rebase(&mut self, base: &Path) {
+    pub(crate) fn resolve_paths(&mut self, base: &Path) {
         let plain = [&mut self.data_dir, &mut self.identity_file, &mut self.tls_cert, &mut self.tls_key];
         let optional = [
             &mut self.identity_key_file,
@@ -335,9 +335,9 @@ impl Settings {
             self.issuer = self.address.clone();
         }
         self.directory.hbac_host = core::host_of(&self.issuer);
-        self.link.announce(&self.address);
-        self.ldap.announce(&self.address);
-        self.acme.complete(base, &self.issuer, self.listen);
+        self.link.fill_default_address(&self.address);
+        self.ldap.fill_default_url(&self.address);
+        self.acme.fill_defaults(base, &self.issuer, self.listen);
         if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {
             let host = urls::parsed_host(&self.issuer);
             let host = host.unwrap_or_else(|| listen.ip().to_string());
@@ -346,12 +346,12 @@ impl Settings {
     }
 
     /// The settings of a node that was started with `self` after it reloads `new`, and the keys of changed options that need a restart.
-    pub fn reloaded(&self, new: &Settings) -> (Settings, Vec<&'static str>) {
+    pub fn after_reload(&self, new: &Settings) -> (Settings, Vec<&'static str>) {
         let needs_restart =
-            |option: &&Opt| !option.reloads() && self.given.get(option.key) != new.given.get(option.key);
+            |option: &&Opt| !option.is_reloadable() && self.given.get(option.key) != new.given.get(option.key);
         let restart_keys = options::all().filter(needs_restart).map(|option| option.key).collect();
         let (new, mut given) = (new.clone(), self.given.clone());
-        given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::reloads)));
+        given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::is_reloadable)));
         let settings = Settings {
             tls_cert: new.tls_cert,
             tls_key: new.tls_key,
@@ -360,7 +360,7 @@ impl Settings {
             gossip_ca: new.gossip_ca,
             gossip: new.gossip,
             allowed_nodes: new.allowed_nodes,
-            link: self.link.reloaded(new.link),
+            link: self.link.after_reload(new.link),
             tokens: new.tokens,
             users_file: new.users_file,
             admin_group: new.admin_group,
@@ -377,7 +377,7 @@ impl Settings {
         (settings, restart_keys)
     }
 
-    pub fn database(&self) -> PathBuf {
+    pub fn database_file(&self) -> PathBuf {
         self.data_dir.join("symbolon.db")
     }
 
@@ -407,7 +407,7 @@ impl Settings {
     }
 
     /// The settings that the replica needs.
-    pub fn replica(&self, users: Vec<core::StaticUser>, cluster: Option<ClusterFile>) -> core::Config {
+    pub fn replica_config(&self, users: Vec<core::StaticUser>, cluster: Option<ClusterFile>) -> core::Config {
         let local_sections = self.local_sections().into_iter();
         core::Config {
             cluster: self.cluster_name.clone(),
@@ -429,7 +429,7 @@ impl Settings {
             certificates_at: self.mtls_listen.map(|_| self.mtls_address.clone()),
             cluster_key: cluster.map(|file| (file.key, file.statements.iter().map(Statement::to_bytes).collect())),
             upstreams: self.upstreams.clone(),
-            directory: self.directory.provider(),
+            directory: self.directory.as_upstream(),
             local_sections: local_sections
                 .map(|(name, local)| (name.to_string(), local.settings.fingerprint()))
                 .collect(),
@@ -444,6 +444,6 @@ pub const IMPORTS_EXTENSION: &str = "imports";
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ConfigProblem as Problem, IssuerLocation as IssuerPlace, suggest_admin_group as meant_admin_group,
-    warn_if_no_admin_group as tell_of_admin_group,
+    ConfigProblem as Problem, IssuerLocation as IssuerPlace, parse_env_file as variables, read_text as text,
+    suggest_admin_group as meant_admin_group, warn_if_no_admin_group as tell_of_admin_group,
 };

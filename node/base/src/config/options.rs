@@ -21,7 +21,7 @@ pub struct Opt {
 
 impl Opt {
     /// Returns true if a running node applies a new value of this option on SIGHUP. All other options need a restart.
-    pub fn reloads(&self) -> bool {
+    pub fn is_reloadable(&self) -> bool {
         let section = self.key.split('.').next().unwrap_or_default();
         let single_keys =
             ["log.level", "link.mode", "link.secret_file", "link.previous_secret_file", "mtls.ca", "mtls.revoked"];
@@ -84,11 +84,11 @@ impl OptionKind {
             OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) => {
                 self.check(OptionValue::Text(text.to_owned()))
             }
-            OptionKind::Flag => text.parse().map(OptionValue::Flag).map_err(|_| self.expected(text)),
+            OptionKind::Flag => text.parse().map(OptionValue::Flag).map_err(|_| self.mismatch_message(text)),
             OptionKind::Number { .. } => text
                 .parse()
                 .map(OptionValue::Number)
-                .map_err(|_| self.expected(text))
+                .map_err(|_| self.mismatch_message(text))
                 .and_then(|given| self.check(given)),
             // A list in a variable is written as in the file, or with commas alone.
             OptionKind::List => match serde_json::from_str(text) {
@@ -105,68 +105,68 @@ impl OptionKind {
     pub fn check(self, given: OptionValue) -> Result<OptionValue, String> {
         match (self, given) {
             (OptionKind::Number { min, max, .. }, OptionValue::Number(n)) if !(min..=max).contains(&n) => {
-                Err(self.expected(n))
+                Err(self.mismatch_message(n))
             }
             (OptionKind::Choice(words), OptionValue::Text(text)) if !words.contains(&text.as_str()) => {
-                Err(self.expected(format!("{text:?}")))
+                Err(self.mismatch_message(format!("{text:?}")))
             }
             (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), given @ OptionValue::Text(_))
             | (OptionKind::Flag, given @ OptionValue::Flag(_))
             | (OptionKind::Number { .. }, given @ OptionValue::Number(_))
             | (OptionKind::List, given @ OptionValue::List(_)) => Ok(given),
-            (_, OptionValue::Text(text)) => Err(self.expected(format!("the string {text:?}"))),
-            (_, OptionValue::Flag(flag)) => Err(self.expected(flag)),
-            (_, OptionValue::Number(n)) => Err(self.expected(n)),
-            (_, OptionValue::List(_)) => Err(self.expected("an array")),
+            (_, OptionValue::Text(text)) => Err(self.mismatch_message(format!("the string {text:?}"))),
+            (_, OptionValue::Flag(flag)) => Err(self.mismatch_message(flag)),
+            (_, OptionValue::Number(n)) => Err(self.mismatch_message(n)),
+            (_, OptionValue::List(_)) => Err(self.mismatch_message("an array")),
         }
     }
 
     /// The message about a value that is not of this kind.
-    pub fn expected(self, found: impl std::fmt::Display) -> String {
+    pub fn mismatch_message(self, found: impl std::fmt::Display) -> String {
         format!("expected {}, found {found}", self.describe())
     }
 }
 
 impl OptionValue {
-    pub(super) fn text(self) -> String {
+    pub(super) fn into_text(self) -> String {
         match self {
             OptionValue::Text(text) => text,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
 
-    fn path(self) -> PathBuf {
-        self.text().into()
+    fn into_path(self) -> PathBuf {
+        self.into_text().into()
     }
 
     pub(super) fn maybe_path(self) -> Option<PathBuf> {
-        Some(self.path()).filter(|path| !path.as_os_str().is_empty())
+        Some(self.into_path()).filter(|path| !path.as_os_str().is_empty())
     }
 
-    pub(super) fn flag(self) -> bool {
+    pub(super) fn into_bool(self) -> bool {
         match self {
             OptionValue::Flag(flag) => flag,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
 
-    fn number(self) -> u64 {
+    fn into_u64(self) -> u64 {
         match self {
             OptionValue::Number(n) => n,
             other => unreachable!("checked by the kind of the option: {other:?}"),
         }
     }
 
-    pub(super) fn count(self) -> usize {
-        usize::try_from(self.number()).unwrap_or(usize::MAX)
+    pub(super) fn into_usize(self) -> usize {
+        usize::try_from(self.into_u64()).unwrap_or(usize::MAX)
     }
 
     pub(super) fn millis(self) -> Duration {
-        Duration::from_millis(self.number())
+        Duration::from_millis(self.into_u64())
     }
 
     pub(super) fn seconds(self) -> Duration {
-        Duration::from_secs(self.number())
+        Duration::from_secs(self.into_u64())
     }
 
     pub(super) fn list(self) -> Vec<String> {
@@ -206,7 +206,7 @@ const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the cluster. It must be the same on every node; messages from other clusters are rejected.",
-        set: |s, v| non_empty(v.text()).map(|text| s.cluster_name = text),
+        set: |s, v| non_empty(v.into_text()).map(|text| s.cluster_name = text),
     },
     Opt {
         key: "cluster.issuer",
@@ -214,14 +214,14 @@ const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Issuer URL (RFC 8414). It must be the same on every node. Defaults to `http.address`, which is \
                   suitable for a single node. The environment variable can be shortened to `SYMBOLON_ISSUER`.",
-        set: |s, v| origin(v.text(), true).map(|text| s.issuer = text),
+        set: |s, v| parse_origin(v.into_text(), true).map(|text| s.issuer = text),
     },
     Opt {
         key: "node.name",
         kind: OptionKind::Text,
         default: Some("n1"),
         meaning: "Display name of this node, used in logs and statistics, and shared with its peers.",
-        set: |s, v| non_empty(v.text()).map(|text| s.node_name = text),
+        set: |s, v| non_empty(v.into_text()).map(|text| s.node_name = text),
     },
     Opt {
         key: "node.data_dir",
@@ -229,7 +229,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("data"),
         meaning: "Directory for this node's database. Each node requires its own directory.",
         set: |s, v| {
-            s.data_dir = v.path();
+            s.data_dir = v.into_path();
             Ok(())
         },
     },
@@ -239,7 +239,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("identity.key"),
         meaning: "File containing the node's private keys, created by `symbolon init` with mode 0600. Keep it \
                   secret: a copy is enough to impersonate the node.",
-        set: |s, v| non_empty(v.text()).map(|text| s.identity_file = text.into()),
+        set: |s, v| non_empty(v.into_text()).map(|text| s.identity_file = text.into()),
     },
     Opt {
         key: "node.identity_key_file",
@@ -281,7 +281,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("127.0.0.1:8080"),
         meaning: "The IP address and port to listen on.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             s.listen = text.parse().map_err(|_| {
                 format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:8080")
             })?;
@@ -294,7 +294,7 @@ const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Origin at which peers and browsers reach this node. Derived from `http.listen` by default, and \
                   required if that is a wildcard address such as `0.0.0.0`.",
-        set: |s, v| origin(v.text(), false).map(|text| s.address = text),
+        set: |s, v| parse_origin(v.into_text(), false).map(|text| s.address = text),
     },
     Opt {
         key: "http.plain",
@@ -303,7 +303,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "Serve plain HTTP instead of HTTPS. Allowed only on a loopback address, unless `http.allow_plain` \
                   is set.",
         set: |s, v| {
-            s.plain = v.flag();
+            s.plain = v.into_bool();
             Ok(())
         },
     },
@@ -313,7 +313,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("false"),
         meaning: "Allow plain HTTP on non-loopback addresses, for use behind a reverse proxy that terminates TLS.",
         set: |s, v| {
-            s.allow_plain = v.flag();
+            s.allow_plain = v.into_bool();
             Ok(())
         },
     },
@@ -324,7 +324,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "Trusted load balancers, as IP addresses or networks such as `10.0.0.0/8`. Their connections must \
                   start with a PROXY protocol header (version 1 or 2) containing the client address. Other \
                   connections must not send this header.",
-        set: |s, v| networks(v).map(|networks| s.callers.balancers = networks),
+        set: |s, v| parse_networks(v).map(|networks| s.callers.balancers = networks),
     },
     Opt {
         key: "http.proxies",
@@ -333,7 +333,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "Trusted reverse proxies that terminate TLS, as IP addresses or networks. The client address is \
                   read from their `X-Forwarded-For` header. Any host in these networks can spoof client addresses, \
                   so list only proxies.",
-        set: |s, v| networks(v).map(|networks| s.callers.proxies = networks),
+        set: |s, v| parse_networks(v).map(|networks| s.callers.proxies = networks),
     },
     Opt {
         key: "http.direct",
@@ -343,7 +343,7 @@ const OPTIONS: &[Opt] = &[
                   if `http.balancers` or `http.proxies` is set, failed password attempts are also rate-limited by \
                   client address.",
         set: |s, v| {
-            s.callers.are_direct = v.flag();
+            s.callers.are_direct = v.into_bool();
             Ok(())
         },
     },
@@ -364,7 +364,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("tls/server.pem"),
         meaning: "PEM file with the certificate chain, starting with the server certificate.",
         set: |s, v| {
-            s.tls_cert = v.path();
+            s.tls_cert = v.into_path();
             Ok(())
         },
     },
@@ -374,7 +374,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("tls/server.key"),
         meaning: "PEM file with the certificate's private key (PKCS#8).",
         set: |s, v| {
-            s.tls_key = v.path();
+            s.tls_key = v.into_path();
             Ok(())
         },
     },
@@ -385,7 +385,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "Additional IP address and port on which clients can authenticate with a certificate (mutual TLS, \
                   RFC 8705). It uses the same server certificate as `http.listen`. If empty, mutual TLS is disabled.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             let address = || {
                 text.parse().map_err(|_| {
                     format!("{text:?} is not a valid IP address and port; expected a value such as 127.0.0.1:8444")
@@ -401,7 +401,7 @@ const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Origin at which clients reach the mutual TLS port. It must be the same on every node. Defaults to \
                   the issuer's host with the port of `mtls.listen`.",
-        set: |s, v| origin(v.text(), false).map(|text| s.mtls_address = text),
+        set: |s, v| parse_origin(v.into_text(), false).map(|text| s.mtls_address = text),
     },
     Opt {
         key: "mtls.ca",
@@ -463,7 +463,7 @@ const OPTIONS: &[Opt] = &[
         default: Some("3"),
         meaning: "Number of peers contacted in each scheduled round.",
         set: |s, v| {
-            s.gossip.fanout = v.count();
+            s.gossip.fanout = v.into_usize();
             Ok(())
         },
     },
@@ -538,7 +538,7 @@ const OPTIONS: &[Opt] = &[
                   or the directory. Requires a binary compiled with the `kerberos` feature. If empty, joining with \
                   Kerberos is disabled.",
         set: |s, v| {
-            s.gossip.kerberos_realm = v.text();
+            s.gossip.kerberos_realm = v.into_text();
             Ok(())
         },
     },
@@ -550,7 +550,7 @@ const OPTIONS: &[Opt] = &[
                   account token. Every pod also requires `link.secret_file`. If empty, joining with a token is \
                   disabled.",
         set: |s, v| {
-            let account = v.text();
+            let account = v.into_text();
             let parts: Vec<&str> = account.split('/').collect();
             if !account.is_empty() && (parts.len() != 2 || parts.contains(&"")) {
                 return Err(format!("expected NAMESPACE/NAME, such as auth/symbolon, found {account:?}"));
@@ -566,7 +566,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "File containing the service account token that this pod uses to join, from a projected volume \
                   with the audience `symbolon`.",
         set: |s, v| {
-            s.kubernetes_token_file = v.path();
+            s.kubernetes_token_file = v.into_path();
             Ok(())
         },
     },
@@ -577,7 +577,7 @@ const OPTIONS: &[Opt] = &[
         meaning: "IP address and port of the replica link, which carries only traffic between members. If empty, \
                   this node accepts no link connections. It still connects to members that have a link port, and \
                   uses HTTP for the others.",
-        set: |s, v| s.link.set_listen(&v.text()),
+        set: |s, v| s.link.set_listen(&v.into_text()),
     },
     Opt {
         key: "link.address",
@@ -585,7 +585,7 @@ const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Host and port at which other members reach the replica link. Defaults to the host of \
                   `http.address` with the port of `link.listen`.",
-        set: |s, v| s.link.set_address(v.text()),
+        set: |s, v| s.link.set_address(v.into_text()),
     },
     Opt {
         key: "link.mode",
@@ -595,7 +595,7 @@ const OPTIONS: &[Opt] = &[
                   the secret is not used. `permissive`: the secret is used, but members without one are accepted. \
                   `required`: members without the secret are rejected.",
         set: |s, v| {
-            s.link.set_mode(&v.text());
+            s.link.set_mode(&v.into_text());
             Ok(())
         },
     },
@@ -632,14 +632,14 @@ pub(super) fn non_empty(text: String) -> Result<String, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(text) }
 }
 
-fn networks(given: OptionValue) -> Result<Vec<Network>, String> {
+fn parse_networks(given: OptionValue) -> Result<Vec<Network>, String> {
     let invalid =
         |text: &str| format!("{text:?} is not a valid IP address or network; expected a value such as 10.0.0.0/8");
     given.list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| invalid(&text))).collect()
 }
 
 /// Checks an origin, or, if `path` is true, an issuer, which may have a path.
-fn origin(text: String, path: bool) -> Result<String, String> {
+fn parse_origin(text: String, path: bool) -> Result<String, String> {
     if text.is_empty() {
         return Ok(text);
     }

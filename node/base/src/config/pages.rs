@@ -19,7 +19,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host.",
-        set: |s, v| single_line(v.text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
+        set: |s, v| single_line(v.into_text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
     Opt {
         key: "pages.logo",
@@ -50,7 +50,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Color of the primary button, such as `#0b6a5c`. It must have a contrast ratio of at least 4.5:1 \
                   with white text. Dark mode uses a lighter shade.",
         set: |s, v| {
-            let text = v.text();
+            let text = v.into_text();
             s.pages_accent = if text.is_empty() { None } else { Some(Accent::parse(&text)?) };
             Ok(())
         },
@@ -79,7 +79,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Support contact shown on the sign-in page: an email address, a URL, or a short text such as `the \
                   help desk in room 12`.",
-        set: |s, v| single_line(v.text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
+        set: |s, v| single_line(v.into_text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
     },
 ];
 

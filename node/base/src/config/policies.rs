@@ -14,7 +14,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   The options in this section can only tighten the cluster's policies, which `symbolon settings set \
                   policies` changes.",
         set: |s, v| {
-            s.policies.two_factor = match v.text().as_str() {
+            s.policies.two_factor = match v.into_text().as_str() {
                 "off" => TwoFactorScope::Off,
                 "administrators" => TwoFactorScope::Administrators,
                 _ => TwoFactorScope::Everyone,
@@ -39,7 +39,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Upper limit on the time in which users can set up a required second factor without a link from an \
                   administrator. The cluster's value, 7 days by default, applies if it is shorter.",
         set: |s, v| {
-            s.policies.two_factor_grace_days = bounded(v);
+            s.policies.two_factor_grace_days = validated_u32(v);
             Ok(())
         },
     },
@@ -49,7 +49,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("false"),
         meaning: "Whether the CLI and the API refuse weak passwords on this node, as the pages always do.",
         set: |s, v| {
-            s.policies.check_passwords = v.flag();
+            s.policies.check_passwords = v.into_bool();
             Ok(())
         },
     },
@@ -63,7 +63,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("12"),
         meaning: "Minimum length of passwords that are set on this node.",
         set: |s, v| {
-            s.policies.min_password_length = bounded(v);
+            s.policies.min_password_length = validated_u32(v);
             Ok(())
         },
     },
@@ -74,7 +74,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Whether this node suspends the app passwords of an upstream provider's users after 30 days without \
                   a sign-in there, even if the cluster's policy is off.",
         set: |s, v| {
-            s.policies.suspend_app_passwords = v.flag().then_some(true);
+            s.policies.suspend_app_passwords = v.into_bool().then_some(true);
             Ok(())
         },
     },
@@ -85,13 +85,13 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "Whether this node requires a sign-in within the last 15 minutes for privileged changes by a \
                   script's session, even if the cluster's policy is off.",
         set: |s, v| {
-            s.policies.require_recent_sign_in = v.flag().then_some(true);
+            s.policies.require_recent_sign_in = v.into_bool().then_some(true);
             Ok(())
         },
     },
 ];
 
 /// A number that the option's kind has already checked.
-fn bounded(value: OptionValue) -> u32 {
-    u32::try_from(value.count()).unwrap_or(u32::MAX)
+fn validated_u32(value: OptionValue) -> u32 {
+    u32::try_from(value.into_usize()).unwrap_or(u32::MAX)
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use hyper::Uri;
 use zeroize::Zeroizing;
 
-const HTTP: &str = "http_proxy";
-const HTTPS: &str = "https_proxy";
-const ALL: &str = "all_proxy";
-const NO: &str = "no_proxy";
+const HTTP_PROXY: &str = "http_proxy";
+const HTTPS_PROXY: &str = "https_proxy";
+const ALL_PROXY: &str = "all_proxy";
+const NO_PROXY: &str = "no_proxy";
 
 /// The proxy variables that are set. Their values may contain credentials, so they are never printed.
 #[derive(Clone, Default)]
@@ -17,14 +17,16 @@ pub struct ProxySettings(BTreeMap<String, Zeroizing<String>>);
 impl ProxySettings {
     /// Whether this is the name of a proxy variable, in lower or upper case.
     pub fn is_variable(name: &str) -> bool {
-        [HTTP, HTTPS, ALL, NO].iter().any(|known| name == *known || name == known.to_ascii_uppercase())
+        [HTTP_PROXY, HTTPS_PROXY, ALL_PROXY, NO_PROXY]
+            .iter()
+            .any(|known| name == *known || name == known.to_ascii_uppercase())
     }
 
     /// The usable proxy variables among these environment variables.
     pub fn from_variables(variables: impl Iterator<Item = (String, String)>) -> ProxySettings {
         let mut proxies = ProxySettings::default();
         for (name, value) in variables.filter(|(name, _)| ProxySettings::is_variable(name)) {
-            proxies.set(&name, &value).ok();
+            proxies.set_variable(&name, &value).ok();
         }
         proxies
     }
@@ -34,12 +36,12 @@ impl ProxySettings {
     /// # Errors
     /// A warning that the value is ignored. The variables are shared with other programs, so a proxy that only those
     /// can use does not stop the node.
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
+    pub(super) fn set_variable(&mut self, name: &str, value: &str) -> Result<(), String> {
         let value = value.trim();
         if value.is_empty() {
             return Ok(());
         }
-        if !name.eq_ignore_ascii_case(NO) && !is_http_proxy(value) {
+        if !name.eq_ignore_ascii_case(NO_PROXY) && !is_http_proxy(value) {
             return Err(format!(
                 "the environment variable {name} is ignored: expected an http or https proxy such as \
                  http://proxy.example.org:3128, with special characters in its credentials percent-encoded"
@@ -50,24 +52,24 @@ impl ProxySettings {
     }
 
     /// The proxy for `http` URLs; empty if there is none.
-    pub(crate) fn http(&self) -> &str {
-        self.proxy(HTTP)
+    pub(crate) fn http_proxy(&self) -> &str {
+        self.effective_proxy(HTTP_PROXY)
     }
 
     /// The proxy for `https` URLs; empty if there is none.
-    pub(crate) fn https(&self) -> &str {
-        self.proxy(HTTPS)
+    pub(crate) fn https_proxy(&self) -> &str {
+        self.effective_proxy(HTTPS_PROXY)
     }
 
     /// The hosts that are reached directly, separated by commas.
-    pub(crate) fn exceptions(&self) -> &str {
-        self.get(NO).unwrap_or_default()
+    pub(crate) fn no_proxy_hosts(&self) -> &str {
+        self.get(NO_PROXY).unwrap_or_default()
     }
 
-    fn proxy(&self, name: &str) -> &str {
+    fn effective_proxy(&self, name: &str) -> &str {
         // The matcher applies `*` only to host names, and not to IP addresses.
-        let is_disabled = self.exceptions().split(',').any(|host| host.trim() == "*");
-        self.get(name).or_else(|| self.get(ALL)).filter(|_| !is_disabled).unwrap_or_default()
+        let is_disabled = self.no_proxy_hosts().split(',').any(|host| host.trim() == "*");
+        self.get(name).or_else(|| self.get(ALL_PROXY)).filter(|_| !is_disabled).unwrap_or_default()
     }
 
     /// The lowercase spelling takes precedence, as in curl.
@@ -109,8 +111,8 @@ mod tests {
         ];
         for (variables, expected) in cases {
             let mut proxies = ProxySettings::default();
-            variables.iter().for_each(|(name, value)| proxies.set(name, value).unwrap());
-            assert_eq!([proxies.http(), proxies.https()], expected, "{variables:?}");
+            variables.iter().for_each(|(name, value)| proxies.set_variable(name, value).unwrap());
+            assert_eq!([proxies.http_proxy(), proxies.https_proxy()], expected, "{variables:?}");
         }
     }
 
@@ -129,9 +131,9 @@ mod tests {
         ];
         for value in usable.into_iter().chain(unusable) {
             let mut proxies = ProxySettings::default();
-            let outcome = proxies.set("ALL_PROXY", value);
+            let outcome = proxies.set_variable("ALL_PROXY", value);
             assert_eq!(
-                (outcome.is_ok(), proxies.https() == value),
+                (outcome.is_ok(), proxies.https_proxy() == value),
                 (usable.contains(&value), outcome.is_ok()),
                 "{value}"
             );

@@ -10,7 +10,7 @@ use toml::de::DeValue;
 use zeroize::Zeroizing;
 
 use super::options::{self, Opt, OptionKind, OptionValue, find};
-use super::suspect_characters::{self, Consequence};
+use super::suspect_characters::{self, CharSeverity};
 use super::upstreams::{self, SECTION, UpstreamDraft};
 use super::{ConfigProblem, IssuerLocation, ProblemLocation, ProxySettings, Settings, text_files};
 
@@ -18,7 +18,7 @@ use super::{ConfigProblem, IssuerLocation, ProblemLocation, ProxySettings, Setti
 pub const PREFIX: &str = "SYMBOLON_";
 
 /// The variables of this program in an environment file of systemd: a line is `NAME=value`, and the value may stand in quotation marks.
-pub fn variables(text: &str) -> BTreeMap<String, String> {
+pub fn parse_env_file(text: &str) -> BTreeMap<String, String> {
     let lines = text.lines().filter_map(|line| line.trim_ascii().split_once('='));
     let ours = lines.filter(|(name, _)| is_variable(name));
     ours.map(|(name, value)| (name.to_owned(), without_quotes(value.trim_ascii()).to_owned())).collect()
@@ -85,12 +85,12 @@ fn parse_with(
 ) -> Result<Settings, Vec<ConfigProblem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
     let mut reader = ConfigReader { path, text, exists, problems, key_locations: given, upstreams, settings };
-    reader.defaults();
-    reader.file();
+    reader.apply_defaults();
+    reader.read_file();
     let environment: Vec<(String, String)> = environment.into_iter().collect();
     environment.iter().for_each(|(variable, _)| reader.declare_upstream(variable));
     for (variable, value) in environment {
-        reader.variable(variable, &value);
+        reader.read_variable(variable, &value);
     }
     reader.finish()
 }
@@ -109,20 +109,20 @@ struct ConfigReader<'a> {
 }
 
 impl ConfigReader<'_> {
-    fn defaults(&mut self) {
+    fn apply_defaults(&mut self) {
         for option in options::all() {
             let Some(default) = option.default else { continue };
             option
                 .kind
                 .parse(default)
-                .and_then(|given| self.set(option, given))
+                .and_then(|given| self.set_option(option, given))
                 .expect("the default of an option is right");
         }
     }
 
-    fn file(&mut self) {
+    fn read_file(&mut self) {
         match text_files::parse_toml(self.text) {
-            Ok(table) => table.iter().for_each(|(name, value)| self.section(name, value)),
+            Ok(table) => table.iter().for_each(|(name, value)| self.read_section(name, value)),
             Err((offset, message)) => {
                 let place = self.location_of(offset..offset);
                 self.problems.push(ConfigProblem { place, key: None, message });
@@ -130,39 +130,39 @@ impl ConfigReader<'_> {
         }
     }
 
-    fn section(&mut self, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
+    fn read_section(&mut self, name: &Spanned<std::borrow::Cow<'_, str>>, value: &Spanned<DeValue<'_>>) {
         let section = name.get_ref();
         let known = options::all().any(|option| option.key.split_once('.').is_some_and(|(s, _)| s == section));
         match value.get_ref() {
             DeValue::Array(tables) if section == SECTION => {
-                tables.iter().for_each(|table| self.upstream(name.span(), table));
+                tables.iter().for_each(|table| self.read_upstream(name.span(), table));
             }
             DeValue::Table(table) if known => {
                 for (key, value) in table {
-                    self.entry(format!("{section}.{}", key.get_ref()), key.span(), value);
+                    self.read_entry(format!("{section}.{}", key.get_ref()), key.span(), value);
                 }
             }
             _ => {
                 let place = self.location_of(name.span());
-                self.problem(place, section, unknown_key(section));
+                self.add_problem(place, section, unknown_key(section));
             }
         }
     }
 
-    fn entry(&mut self, key: String, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
+    fn read_entry(&mut self, key: String, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
         let place = self.location_of(span);
-        let Some(option) = find(&key) else { return self.problem(place, &key, unknown_key(&key)) };
-        let checked = option_value(option.kind, value.get_ref()).and_then(|given| self.set(option, given));
+        let Some(option) = find(&key) else { return self.add_problem(place, &key, unknown_key(&key)) };
+        let checked = option_value(option.kind, value.get_ref()).and_then(|given| self.set_option(option, given));
         match self.check_value(&place, &key, option.kind, value, checked) {
             Ok(()) => self.key_locations.push((option.key, place)),
-            Err(message) => self.problem(place, &key, message),
+            Err(message) => self.add_problem(place, &key, message),
         }
     }
 
-    fn upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
+    fn read_upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
         let DeValue::Table(table) = value.get_ref() else {
             let place = self.location_of(span);
-            return self.problem(
+            return self.add_problem(
                 place,
                 SECTION,
                 "expected a separate [[upstream]] table for each provider".to_owned(),
@@ -172,7 +172,7 @@ impl ConfigReader<'_> {
         let mut draft = UpstreamDraft::new(self.location_of(value.span()));
         for (key, value) in table {
             let (place, name) = (self.location_of(key.span()), format!("{SECTION}.{}", key.get_ref()));
-            let field = upstreams::find(key.get_ref()).map_err(|message| explain_name(key.get_ref(), message));
+            let field = upstreams::find_field(key.get_ref()).map_err(|message| explain_name(key.get_ref(), message));
             let set = field.and_then(|field| {
                 let given = option_value(field.kind, value.get_ref());
                 // The message must not repeat the value, which may be the secret itself.
@@ -181,11 +181,11 @@ impl ConfigReader<'_> {
                 } else {
                     given
                 };
-                let outcome = given.and_then(|given| draft.set(field, given));
+                let outcome = given.and_then(|given| draft.set_field(field, given));
                 self.check_value(&place, &name, field.kind, value, outcome)
             });
             if let Err(message) = set {
-                self.problem(place, &name, message);
+                self.add_problem(place, &name, message);
             }
         }
         self.upstreams.push(draft);
@@ -199,9 +199,9 @@ impl ConfigReader<'_> {
         if self.upstreams.iter().all(|draft| draft.name() != name) {
             let place = ProblemLocation::Environment { variable: variable.to_owned() };
             let mut draft = UpstreamDraft::new(place.clone());
-            match upstreams::find("name").and_then(|field| draft.set(field, OptionValue::Text(name))) {
+            match upstreams::find_field("name").and_then(|field| draft.set_field(field, OptionValue::Text(name))) {
                 Ok(()) => self.upstreams.push(draft),
-                Err(message) => self.problem(place, SECTION, message),
+                Err(message) => self.add_problem(place, SECTION, message),
             }
         }
     }
@@ -217,17 +217,17 @@ impl ConfigReader<'_> {
         let name = upstreams::name_in_variable(name);
         let draft = self.upstreams.iter_mut().find(|draft| draft.name() == name);
         let draft = draft.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
-        let field = upstreams::find(&field.to_lowercase())?;
+        let field = upstreams::find_field(&field.to_lowercase())?;
         let value = without_brackets(field.kind, value);
-        let outcome = field.kind.parse(value).and_then(|given| draft.set(field, given));
+        let outcome = field.kind.parse(value).and_then(|given| draft.set_field(field, given));
         self.check_variable(place, &format!("{SECTION}.{}", field.key), field.kind, value, outcome)
     }
 
-    fn variable(&mut self, variable: String, value: &str) {
+    fn read_variable(&mut self, variable: String, value: &str) {
         if ProxySettings::is_variable(&variable) {
-            return self.settings.notices.extend(self.settings.proxies.set(&variable, value).err());
+            return self.settings.notices.extend(self.settings.proxies.set_variable(&variable, value).err());
         }
-        if let Some(suspect) = SuspiciousChar::in_invalid(&variable).filter(|_| is_variable(&variable)) {
+        if let Some(suspect) = SuspiciousChar::in_invalid_text(&variable).filter(|_| is_variable(&variable)) {
             let (place, message) =
                 (ProblemLocation::Environment { variable }, format!("the name contains {suspect}"));
             return self.problems.push(ConfigProblem { place, key: None, message });
@@ -238,30 +238,30 @@ impl ConfigReader<'_> {
         let place = ProblemLocation::Environment { variable: variable.clone() };
         if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
             if let Err(message) = self.upstream_variable(&place, name, field, value) {
-                self.problem(place, SECTION, message);
+                self.add_problem(place, SECTION, message);
             }
             return;
         }
         let key = format!("{section}.{key}").to_lowercase();
         if let Some(taken) = self.settings.link.set_secret(&key, value) {
             let taken = self.check_variable(&place, &key, OptionKind::Text, value, taken);
-            return taken.unwrap_or_else(|message| self.problem(place, &key, message));
+            return taken.unwrap_or_else(|message| self.add_problem(place, &key, message));
         }
-        let Some(option) = find(&key) else { return self.problem(place, &key, unknown_key(&key)) };
+        let Some(option) = find(&key) else { return self.add_problem(place, &key, unknown_key(&key)) };
         let before = self.settings.given.get(option.key).cloned();
         let other = self.key_locations.iter().find_map(|(given, place)| match place {
             ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
             _ => None,
         });
         let value = without_brackets(option.kind, value);
-        let outcome = option.kind.parse(value).and_then(|given| self.set(option, given));
+        let outcome = option.kind.parse(value).and_then(|given| self.set_option(option, given));
         match self.check_variable(&place, &key, option.kind, value, outcome) {
             Ok(()) => self.key_locations.push((option.key, place)),
-            Err(message) => return self.problem(place, &key, message),
+            Err(message) => return self.add_problem(place, &key, message),
         }
         if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
             let place = ProblemLocation::Environment { variable };
-            self.problem(place, &key, format!("conflicts with {other}: set only one of the two"));
+            self.add_problem(place, &key, format!("conflicts with {other}: set only one of the two"));
         }
     }
 
@@ -277,7 +277,7 @@ impl ConfigReader<'_> {
         }
     }
 
-    /// Applies [`ConfigReader::report`] to a value in the file.
+    /// Applies [`ConfigReader::report_suspicious_char`] to a value in the file.
     fn check_value(
         &mut self,
         place: &ProblemLocation,
@@ -290,11 +290,12 @@ impl ConfigReader<'_> {
             DeValue::Array(items) => items.iter().filter_map(|item| item.get_ref().as_str()).collect(),
             other => other.as_str().into_iter().collect(),
         };
-        let found = suspect_characters::find(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
-        self.report(place, key, found, outcome)
+        let found =
+            suspect_characters::find_in_value(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
+        self.report_suspicious_char(place, key, found, outcome)
     }
 
-    /// Applies [`ConfigReader::report`] to the value of an environment variable.
+    /// Applies [`ConfigReader::report_suspicious_char`] to the value of an environment variable.
     fn check_variable(
         &mut self,
         place: &ProblemLocation,
@@ -308,27 +309,32 @@ impl ConfigReader<'_> {
             Some(Ok(OptionValue::List(items))) => items.iter().map(String::as_str).collect(),
             _ => vec![value],
         };
-        self.report(place, key, suspect_characters::find_in_variable(key, kind, &strings, value), outcome)
+        self.report_suspicious_char(
+            place,
+            key,
+            suspect_characters::find_in_variable(key, kind, &strings, value),
+            outcome,
+        )
     }
 
     /// Names an unintended character in a value: as the cause if setting the option failed, and otherwise as an error or
     /// a warning of its own.
-    fn report(
+    fn report_suspicious_char(
         &mut self,
         place: &ProblemLocation,
         key: &str,
-        found: Option<(SuspiciousChar, Consequence)>,
+        found: Option<(SuspiciousChar, CharSeverity)>,
         outcome: Result<(), String>,
     ) -> Result<(), String> {
         let Some((suspect, consequence)) = found else { return outcome };
         let message = format!("the value contains {suspect}");
         outcome.map_err(|problem| format!("{problem} ({message})"))?;
         match consequence {
-            Consequence::ErrorUnlessExists(path) if (self.exists)(&self.path.with_file_name("").join(&path)) => {
+            CharSeverity::ErrorUnlessExists(path) if (self.exists)(&self.path.with_file_name("").join(&path)) => {
                 Ok(())
             }
-            Consequence::Error | Consequence::ErrorUnlessExists(_) => Err(message),
-            Consequence::Warning => {
+            CharSeverity::Error | CharSeverity::ErrorUnlessExists(_) => Err(message),
+            CharSeverity::Warning => {
                 let warning = ConfigProblem { place: place.clone(), key: Some(key.to_owned()), message };
                 self.settings.notices.push(warning.to_string());
                 Ok(())
@@ -336,7 +342,7 @@ impl ConfigReader<'_> {
         }
     }
 
-    fn set(&mut self, option: &Opt, given: OptionValue) -> Result<(), String> {
+    fn set_option(&mut self, option: &Opt, given: OptionValue) -> Result<(), String> {
         (option.set)(&mut self.settings, given.clone())?;
         self.settings.given.insert(option.key, given);
         Ok(())
@@ -344,11 +350,11 @@ impl ConfigReader<'_> {
 
     fn finish(mut self) -> Result<Settings, Vec<ConfigProblem>> {
         if self.problems.is_empty() {
-            for (key, message) in self.settings.contradictions() {
+            for (key, message) in self.settings.find_conflicts() {
                 let place =
                     self.key_locations.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
                 let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
-                self.problem(place, key, message);
+                self.add_problem(place, key, message);
             }
             for draft in std::mem::take(&mut self.upstreams) {
                 self.problems.extend(draft.add_to(&mut self.settings));
@@ -357,13 +363,13 @@ impl ConfigReader<'_> {
         if !self.problems.is_empty() {
             return Err(self.problems);
         }
-        self.settings.issuer_place = self.issuer_place();
-        self.settings.rebase(self.path.parent().unwrap_or(Path::new("")));
+        self.settings.issuer_place = self.issuer_location();
+        self.settings.resolve_paths(self.path.parent().unwrap_or(Path::new("")));
         self.settings.file = self.path.to_owned();
         Ok(self.settings)
     }
 
-    fn issuer_place(&self) -> IssuerLocation {
+    fn issuer_location(&self) -> IssuerLocation {
         let is_in_file = |place: &ProblemLocation| matches!(place, ProblemLocation::File { .. });
         let places = || self.key_locations.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
         let variable = places().find_map(|place| match place {
@@ -381,7 +387,7 @@ impl ConfigReader<'_> {
         }
     }
 
-    fn problem(&mut self, place: ProblemLocation, key: &str, message: String) {
+    fn add_problem(&mut self, place: ProblemLocation, key: &str, message: String) {
         self.problems.push(ConfigProblem { place, key: Some(key.to_owned()), message });
     }
 
@@ -402,21 +408,23 @@ fn option_value(kind: OptionKind, value: &DeValue<'_>) -> Result<OptionValue, St
         DeValue::String(text) => kind.check(OptionValue::Text(text.to_string())),
         DeValue::Boolean(flag) => kind.check(OptionValue::Flag(*flag)),
         DeValue::Integer(digits) => u64::from_str_radix(digits.as_str(), digits.radix())
-            .map_err(|_| kind.expected(digits.as_str()))
+            .map_err(|_| kind.mismatch_message(digits.as_str()))
             .and_then(|number| kind.check(OptionValue::Number(number))),
         DeValue::Array(items) => {
             let texts: Option<Vec<String>> =
                 items.iter().map(|item| item.get_ref().as_str().map(str::to_owned)).collect();
-            kind.check(OptionValue::List(texts.ok_or_else(|| kind.expected("an array with non-string values"))?))
+            kind.check(OptionValue::List(
+                texts.ok_or_else(|| kind.mismatch_message("an array with non-string values"))?,
+            ))
         }
         DeValue::Float(_) | DeValue::Datetime(_) | DeValue::Table(_) => {
-            Err(kind.expected(format!("a {}", value.type_str())))
+            Err(kind.mismatch_message(format!("a {}", value.type_str())))
         }
     }
 }
 
 fn unknown_key(key: &str) -> String {
-    if let Some(suspect) = SuspiciousChar::in_invalid(key) {
+    if let Some(suspect) = SuspiciousChar::in_invalid_text(key) {
         return format!("unknown key: it contains {suspect}");
     }
     let sections = options::all().filter_map(|option| option.key.split_once('.')).map(|(section, _)| section);

@@ -8,9 +8,9 @@ use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{SectionName, SectionSettings, SettingValue};
 
-use super::fields::{Field, fields};
+use super::fields::{SectionField, fields};
 use super::options::{self, OptionValue};
-use super::suspect_characters::{self, Consequence};
+use super::suspect_characters::{self, CharSeverity};
 use super::upstreams::{self, GITHUB, UpstreamDraft};
 use super::{ProblemLocation, Settings, directory};
 
@@ -80,7 +80,7 @@ pub fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Resul
 fn normalize_upstream(section: &SectionName, settings: &mut SectionSettings) -> Result<(), Invalid> {
     let mut upstream = Upstream::default();
     for (field, given) in given_values(section, settings)? {
-        let set = upstreams::find(field.key).and_then(|known| (known.set)(&mut upstream, given));
+        let set = upstreams::find_field(field.key).and_then(|known| (known.set)(&mut upstream, given));
         set.map_err(|problem| Invalid::new(field.key, problem))?;
     }
     for (key, value) in upstream_values(&upstream) {
@@ -97,7 +97,7 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
         let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
         let default = is_github_url.then(|| OptionValue::Text(GITHUB.to_owned()));
         let is_default =
-            |value: &SettingValue| [default, field.default_given()].contains(&Some(value.clone().into()));
+            |value: &SettingValue| [default, field.default_option_value()].contains(&Some(value.clone().into()));
         if settings.values.get(field.key).is_some_and(is_default) {
             settings.values.remove(field.key);
         }
@@ -105,7 +105,10 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
 }
 
 /// The keys that are set, except uploads, each checked against its type. Keys of a newer release are ignored.
-fn given_values(section: &SectionName, settings: &SectionSettings) -> Result<Vec<(Field, OptionValue)>, Invalid> {
+fn given_values(
+    section: &SectionName,
+    settings: &SectionSettings,
+) -> Result<Vec<(SectionField, OptionValue)>, Invalid> {
     let mut all = Vec::new();
     for field in fields(section).into_iter().filter(|field| field.upload.is_none()) {
         let given = match field.is_secret {
@@ -119,9 +122,9 @@ fn given_values(section: &SectionName, settings: &SectionSettings) -> Result<Vec
             OptionValue::List(items) => items.iter().map(String::as_str).collect(),
             OptionValue::Flag(_) | OptionValue::Number(_) => Vec::new(),
         };
-        let key = format!("{}.{}", table_of(section), field.key);
-        if let Some((suspect, Consequence::Error)) =
-            suspect_characters::find(&key, field.kind, &strings, &strings.concat())
+        let key = format!("{}.{}", table_name(section), field.key);
+        if let Some((suspect, CharSeverity::Error)) =
+            suspect_characters::find_in_value(&key, field.kind, &strings, &strings.concat())
         {
             return Err(Invalid::new(field.key, format!("the value contains {suspect}")));
         }
@@ -131,7 +134,7 @@ fn given_values(section: &SectionName, settings: &SectionSettings) -> Result<Vec
 }
 
 /// The name of the section's table in the configuration file.
-pub(super) fn table_of(section: &SectionName) -> &'static str {
+pub(super) fn table_name(section: &SectionName) -> &'static str {
     match section {
         SectionName::Mail => "mail",
         SectionName::Directory => "directory",
@@ -157,7 +160,7 @@ pub fn parse(section: &SectionName, settings: &SectionSettings) -> Result<Settin
     if let SectionName::General(_) = section {
         return Ok(parsed);
     }
-    let prefix = format!("{}.", table_of(section));
+    let prefix = format!("{}.", table_name(section));
     for option in options::all() {
         let Some(key) = option.key.strip_prefix(&prefix) else { continue };
         let given = given.iter().find(|(field, _)| field.key == key).map(|(_, given)| Ok(given.clone()));
@@ -170,22 +173,23 @@ pub fn parse(section: &SectionName, settings: &SectionSettings) -> Result<Settin
     if let Some(key) = required.filter(|_| *section == SectionName::Directory) {
         return Err(Invalid::new(key, "is required"));
     }
-    match parsed.directory.contradictions().into_iter().chain(parsed.mail.contradictions()).next() {
+    match parsed.directory.find_conflicts().into_iter().chain(parsed.mail.find_conflicts()).next() {
         Some((key, problem)) => Err(reword_error(key.strip_prefix(&prefix).unwrap_or(key), &problem)),
         None => Ok(parsed),
     }
 }
 
-fn parse_upstream(name: &str, given: Vec<(Field, OptionValue)>, parsed: &mut Settings) -> Result<(), Invalid> {
+fn parse_upstream(name: &str, given: Vec<(SectionField, OptionValue)>, parsed: &mut Settings) -> Result<(), Invalid> {
     let mut draft = UpstreamDraft::new(ProblemLocation::File { path: PathBuf::new(), line: None });
     let given = given.into_iter().map(|(field, given)| (field.key, given));
     for (key, given) in given.chain([("name", OptionValue::Text(name.to_owned()))]) {
-        let set = upstreams::find(key).and_then(|field| draft.set(field, given));
+        let set = upstreams::find_field(key).and_then(|field| draft.set_field(field, given));
         set.map_err(|problem| Invalid::new(key, problem))?;
     }
     let Some(problem) = draft.add_to(parsed).into_iter().next() else { return Ok(()) };
     // All messages begin with their key, except the one about open sign-up at GitHub.
-    let keyed = problem.message.split_once(' ').and_then(|(key, rest)| Some((upstreams::find(key).ok()?.key, rest)));
+    let keyed =
+        problem.message.split_once(' ').and_then(|(key, rest)| Some((upstreams::find_field(key).ok()?.key, rest)));
     let (key, problem) = keyed.unwrap_or(("allowed_groups", &problem.message));
     Err(Invalid::new(key, problem))
 }
@@ -273,8 +277,8 @@ impl Settings {
     fn local_table(&self, section: &SectionName) -> LocalSection {
         let mut local = LocalSection::default();
         let base = self.file.with_file_name("");
-        let given = |key: &str| self.given.get(format!("{}.{key}", table_of(section)).as_str());
-        let text = |key: &str| given(key).map(|given| given.clone().text()).filter(|text| !text.is_empty());
+        let given = |key: &str| self.given.get(format!("{}.{key}", table_name(section)).as_str());
+        let text = |key: &str| given(key).map(|given| given.clone().into_text()).filter(|text| !text.is_empty());
         for field in fields(section) {
             if !field.is_secret && field.upload.is_none() {
                 let value = given(field.key).map(|given| (field.key.to_owned(), given.clone().into()));

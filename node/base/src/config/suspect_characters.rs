@@ -11,7 +11,7 @@ use crate::crypto::secret_text;
 /// Options of the directory that are always ASCII. The others contain names from the directory.
 const ASCII_IN_DIRECTORY: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
 /// Options with names that only have to equal a name elsewhere, which may contain the same character.
-const NAMES: [&str; 9] = [
+const NAME_OPTIONS: [&str; 9] = [
     "cluster.name",
     "node.name",
     "gossip.allowed_nodes",
@@ -25,8 +25,8 @@ const NAMES: [&str; 9] = [
 /// Larger secret files are not examined.
 const MAX_SECRET_FILE_BYTES: u64 = 4096;
 
-/// What follows from a suspect in a value that is otherwise valid.
-pub(super) enum Consequence {
+/// How a suspicious character is treated in a value that is otherwise valid.
+pub(super) enum CharSeverity {
     Error,
     /// The value may work as it is, because it only has to equal a value elsewhere.
     Warning,
@@ -35,15 +35,15 @@ pub(super) enum Consequence {
 }
 
 /// The first suspect in the strings of an option's value. `source` is the value as it was written.
-pub(super) fn find(
+pub(super) fn find_in_value(
     key: &str,
     kind: OptionKind,
     strings: &[&str],
     source: &str,
-) -> Option<(SuspiciousChar, Consequence)> {
+) -> Option<(SuspiciousChar, CharSeverity)> {
     strings.iter().find_map(|string| {
         let string = part_to_check(key, string)?;
-        Some((SuspiciousChar::in_identifier(string, source)?, consequence(key, kind, string)))
+        Some((SuspiciousChar::in_identifier(string, source)?, severity_for(key, kind, string)))
     })
 }
 
@@ -53,11 +53,11 @@ pub(super) fn find_in_variable(
     kind: OptionKind,
     strings: &[&str],
     source: &str,
-) -> Option<(SuspiciousChar, Consequence)> {
+) -> Option<(SuspiciousChar, CharSeverity)> {
     let quoted = |string: &&str| {
-        Some((SuspiciousChar::unremoved_quote(part_to_check(key, string)?)?, consequence(key, kind, string)))
+        Some((SuspiciousChar::unremoved_quote(part_to_check(key, string)?)?, severity_for(key, kind, string)))
     };
-    find(key, kind, strings, source).or_else(|| strings.iter().chain([&source]).find_map(quoted))
+    find_in_value(key, kind, strings, source).or_else(|| strings.iter().chain([&source]).find_map(quoted))
 }
 
 /// The part of a value that must not contain a suspect; `None` for text that is only displayed.
@@ -80,7 +80,7 @@ fn is_secret(key: &str) -> bool {
     key.ends_with("password") || key.ends_with("secret")
 }
 
-fn consequence(key: &str, kind: OptionKind, value: &str) -> Consequence {
+fn severity_for(key: &str, kind: OptionKind, value: &str) -> CharSeverity {
     let is_from_directory = key.strip_prefix("directory.").is_some_and(|name| !ASCII_IN_DIRECTORY.contains(&name));
     if kind == OptionKind::Path || key == "pages.texts" {
         let is_suspect = |path: &&Path| {
@@ -88,11 +88,11 @@ fn consequence(key: &str, kind: OptionKind, value: &str) -> Consequence {
             SuspiciousChar::in_identifier(&name, &name).is_some()
         };
         let whole = Path::new(value);
-        Consequence::ErrorUnlessExists(whole.ancestors().find(is_suspect).unwrap_or(whole).to_owned())
-    } else if NAMES.contains(&key) || is_from_directory || is_secret(key) {
-        Consequence::Warning
+        CharSeverity::ErrorUnlessExists(whole.ancestors().find(is_suspect).unwrap_or(whole).to_owned())
+    } else if NAME_OPTIONS.contains(&key) || is_from_directory || is_secret(key) {
+        CharSeverity::Warning
     } else {
-        Consequence::Error
+        CharSeverity::Error
     }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn in_secret_files(settings: &Settings) -> Vec<String> {
         // Generated link secrets may be wrapped over several lines.
         let is_link = key.starts_with("link.");
         let suspect = if is_link {
-            SuspiciousChar::hidden(secret, secret)
+            SuspiciousChar::find_invisible(secret, secret)
         } else {
             SuspiciousChar::in_identifier(secret, secret)
         }?;

@@ -11,12 +11,12 @@ use toml::de::{DeTable, DeValue};
 ///
 /// # Errors
 /// The file cannot be read, or has an unsupported encoding.
-pub fn text(path: &Path) -> io::Result<String> {
+pub fn read_text(path: &Path) -> io::Result<String> {
     let bytes = zeroize::Zeroizing::new(std::fs::read(path)?);
     decode(&bytes).map_err(|(line, problem)| io::Error::other(format!("line {line}: {problem}")))
 }
 
-/// Decodes the contents of a file as [`text`] does.
+/// Decodes the contents of a file as [`read_text`] does.
 ///
 /// # Errors
 /// A message that names the line that cannot be decoded.
@@ -34,8 +34,8 @@ pub fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [_, 0, 0, 0, ..] => {
             return Err((1, "the file is UTF-32 or is not text: save it as UTF-8 in your editor".to_owned()));
         }
-        [0xff, 0xfe, ..] | [_, 0, ..] => ("UTF-16", utf16(bytes, u16::from_le_bytes)),
-        [0xfe, 0xff, ..] | [0, _, ..] => ("UTF-16", utf16(bytes, u16::from_be_bytes)),
+        [0xff, 0xfe, ..] | [_, 0, ..] => ("UTF-16", decode_utf16(bytes, u16::from_le_bytes)),
+        [0xfe, 0xff, ..] | [0, _, ..] => ("UTF-16", decode_utf16(bytes, u16::from_be_bytes)),
         _ => {
             let line = |error: std::str::Utf8Error| line_at(bytes, error.valid_up_to());
             ("UTF-8", std::str::from_utf8(bytes).map(str::to_owned).map_err(line))
@@ -50,7 +50,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
 }
 
 /// The error is the line that cannot be decoded.
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
+fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let mut text = String::with_capacity(bytes.len());
     for char in char::decode_utf16(pairs.iter().copied().map(unit)) {

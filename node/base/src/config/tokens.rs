@@ -68,7 +68,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         meaning: "ID of the client for which `/api/login` issues tokens in exchange for a username and password. If \
                   empty, the endpoint is disabled.",
         set: |s, v| {
-            s.tokens.password_login = v.text();
+            s.tokens.password_login = v.into_text();
             Ok(())
         },
     },
@@ -78,7 +78,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("ES256,RS256"),
         meaning: "Signing algorithms available for ID tokens. ES256 is required. RS256 and EdDSA are for clients \
                   that do not support ES256, and ML-DSA-44 provides post-quantum signatures.",
-        set: |s, v| algorithms(&v.list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
+        set: |s, v| parse_algorithms(&v.list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
     },
     Opt {
         key: "tokens.codes",
@@ -88,7 +88,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   immediately, and if a code is used twice, the tokens issued for both uses are revoked once the nodes \
                   sync. `strict`: tokens are issued only after a quorum of nodes has recorded the use.",
         set: |s, v| {
-            s.tokens.strict_codes = v.text() == "strict";
+            s.tokens.strict_codes = v.into_text() == "strict";
             Ok(())
         },
     },
@@ -100,7 +100,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   registration requires an access token with the scope `register_clients`. `open`: registration \
                   requires no authentication.",
         set: |s, v| {
-            s.registration = match v.text().as_str() {
+            s.registration = match v.into_text().as_str() {
                 "open" => Registration::Open,
                 "token" => Registration::Token,
                 _ => Registration::Off,
@@ -127,14 +127,14 @@ pub(super) const OPTIONS: &[Opt] = &[
                   Such an app can then reach your internal network (SSRF). URLs that an administrator configured \
                   may always be private.",
         set: |s, v| {
-            s.calls_private_addresses = v.flag();
+            s.calls_private_addresses = v.into_bool();
             Ok(())
         },
     },
 ];
 
 /// Parses the names of signing algorithms, which must include ES256.
-fn algorithms(names: &[String]) -> Result<BTreeSet<JwsAlgorithm>, String> {
+fn parse_algorithms(names: &[String]) -> Result<BTreeSet<JwsAlgorithm>, String> {
     let known = || JwsAlgorithm::ALL.map(JwsAlgorithm::name).join(", ");
     let parse = |name: &String| {
         JwsAlgorithm::parse(name)

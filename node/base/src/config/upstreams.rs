@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use zeroize::Zeroizing;
 
-pub(super) use self::draft::{GITHUB, UpstreamDraft, types_of};
+pub(super) use self::draft::{GITHUB, UpstreamDraft, applicable_types};
 use super::Settings;
 use super::options::{OptionKind, OptionValue, non_empty};
 use crate::crypto::secret_text;
@@ -17,7 +17,7 @@ use crate::crypto::secret_text;
 pub const SECTION: &str = "upstream";
 
 /// The introduction that precedes the list of fields in the generated documentation.
-pub const HEAD: &str = "
+pub const INTRODUCTION: &str = "
 ## [[upstream]]
 
 Each of these tables defines an upstream provider that users can sign in with. See
@@ -65,7 +65,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: None,
         meaning: "Short name used in URLs, consisting of lowercase letters, digits and `-`. The redirect URI to \
                   register with the provider is `{cluster.issuer}/ui/upstream/{name}/back`.",
-        set: |upstream, given| name(given.text()).map(|name| upstream.name = name),
+        set: |upstream, given| name(given.into_text()).map(|name| upstream.name = name),
     },
     UpstreamField {
         key: "title",
@@ -73,7 +73,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Label of the button on the sign-in page, such as `Example Workspace account`. Defaults to `name`.",
         set: |upstream, given| {
-            upstream.title = given.text();
+            upstream.title = given.into_text();
             Ok(())
         },
     },
@@ -84,7 +84,9 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "The provider's issuer URL, exactly as it appears in the provider's metadata. Accounts are stored \
                   under it. For `oidc`, it is used to discover the provider's endpoints. Required, except for \
                   `github`.",
-        set: |upstream, given| issuer(given.text().trim().to_owned()).map(|issuer| upstream.issuer = issuer),
+        set: |upstream, given| {
+            parse_issuer(given.into_text().trim().to_owned()).map(|issuer| upstream.issuer = issuer)
+        },
     },
     UpstreamField {
         key: "type",
@@ -92,7 +94,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some("oidc"),
         meaning: "The provider's protocol: OpenID Connect, plain OAuth 2.0 with configured endpoints, or GitHub.",
         set: |upstream, given| {
-            upstream.protocol = match given.text().as_str() {
+            upstream.protocol = match given.into_text().as_str() {
                 "oauth2" => UpstreamProtocol::OAuth2,
                 "github" => UpstreamProtocol::GitHub,
                 _ => UpstreamProtocol::OpenId,
@@ -105,7 +107,7 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: None,
         meaning: "Client ID that the provider assigned to this server.",
-        set: |upstream, given| non_empty(trim_pasted(&given.text())).map(|id| upstream.client_id = id),
+        set: |upstream, given| non_empty(trim_pasted(&given.into_text())).map(|id| upstream.client_id = id),
     },
     UpstreamField {
         key: "client_secret",
@@ -113,7 +115,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Client secret. Required unless `client_secret_file` is set, which it overrides.",
         set: |upstream, given| {
-            let secret = non_empty(trim_pasted(&Zeroizing::new(given.text())))?;
+            let secret = non_empty(trim_pasted(&Zeroizing::new(given.into_text())))?;
             upstream.client_secret = Zeroizing::new(secret);
             Ok(())
         },
@@ -134,7 +136,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "How the client secret is sent. `auto` uses `client_secret_post` for GitHub and for providers \
                   whose metadata list that method but not `client_secret_basic`.",
         set: |upstream, given| {
-            upstream.auth_method = match given.text().as_str() {
+            upstream.auth_method = match given.into_text().as_str() {
                 "client_secret_basic" => Some(UpstreamAuthMethod::SecretBasic),
                 "client_secret_post" => Some(UpstreamAuthMethod::SecretPost),
                 _ => None,
@@ -149,7 +151,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Scopes to request. For `oidc`, `openid` is always requested, and the default adds `profile` and \
                   `email`, and `groups` if groups are used and the provider's metadata list that scope. For \
                   `github`, the default is `user:email`, and `read:org` if groups are used.",
-        set: |upstream, given| scopes(&given.list()).map(|scopes| upstream.scopes = scopes),
+        set: |upstream, given| parse_scopes(&given.list()).map(|scopes| upstream.scopes = scopes),
     },
     UpstreamField {
         key: "new_users",
@@ -158,7 +160,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Whether to create an account when an unknown user signs in. Disable this if the provider allows \
                   public sign-up.",
         set: |upstream, given| {
-            upstream.adds_users = given.flag();
+            upstream.adds_users = given.into_bool();
             Ok(())
         },
     },
@@ -169,7 +171,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Whether email addresses that this provider marks as verified are reported to apps as verified, \
                   unless another user has the same verified address.",
         set: |upstream, given| {
-            upstream.trusts_email = given.flag();
+            upstream.trusts_email = given.into_bool();
             Ok(())
         },
     },
@@ -180,7 +182,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Name or path of the claim that lists the user's groups at the provider, such as \
                   `realm_access.roles`. Its value is a string, an array of strings, or an object whose keys are the \
                   groups.",
-        set: |upstream, given| non_empty(given.text()).map(|claim| upstream.groups_claim = claim),
+        set: |upstream, given| non_empty(given.into_text()).map(|claim| upstream.groups_claim = claim),
     },
     UpstreamField {
         key: "groups",
@@ -190,7 +192,8 @@ pub const FIELDS: &[UpstreamField] = &[
                   sign-in adds the user to `admins` or removes them from it, depending on their membership in \
                   `it-admins`. Other groups are not affected.",
         set: |upstream, given| {
-            let groups = given.list().iter().map(|text| group(text)).collect::<Result<Vec<_>, String>>()?;
+            let groups =
+                given.list().iter().map(|text| parse_group_mapping(text)).collect::<Result<Vec<_>, String>>()?;
             upstream.groups = groups;
             Ok(())
         },
@@ -214,7 +217,8 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Mappings from standard claims to the names or paths that the provider uses, such as \
                   `preferred_username = upn`. Only `oauth2` providers can map `sub`.",
         set: |upstream, given| {
-            upstream.claims = given.list().iter().map(|text| claim(text)).collect::<Result<_, String>>()?;
+            upstream.claims =
+                given.list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<_, String>>()?;
             Ok(())
         },
     },
@@ -224,7 +228,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some("query"),
         meaning: "How the provider returns its authorization response. Apple requires `form_post`.",
         set: |upstream, given| {
-            upstream.uses_form_post = given.text() == "form_post";
+            upstream.uses_form_post = given.into_text() == "form_post";
             Ok(())
         },
     },
@@ -235,7 +239,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Whether to request claims from the userinfo endpoint of an `oidc` provider. Disable this for AD \
                   FS.",
         set: |upstream, given| {
-            upstream.skips_userinfo = !given.flag();
+            upstream.skips_userinfo = !given.into_bool();
             Ok(())
         },
     },
@@ -246,7 +250,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Whether ID tokens must contain the `nonce`. Disable this only for a provider that never returns \
                   it. A wrong `nonce` is always rejected.",
         set: |upstream, given| {
-            upstream.allows_missing_nonce = !given.flag();
+            upstream.allows_missing_nonce = !given.into_bool();
             Ok(())
         },
     },
@@ -256,7 +260,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some("true"),
         meaning: "Whether to use PKCE. Disable this only for a provider that rejects it.",
         set: |upstream, given| {
-            upstream.skips_pkce = !given.flag();
+            upstream.skips_pkce = !given.into_bool();
             Ok(())
         },
     },
@@ -265,21 +269,21 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "URL to which users are redirected. Required for `oauth2`.",
-        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.authorization_endpoint = url),
+        set: |upstream, given| parse_endpoint(&given.into_text()).map(|url| upstream.authorization_endpoint = url),
     },
     UpstreamField {
         key: "token_endpoint",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "URL at which authorization codes are redeemed. Required for `oauth2`.",
-        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.token_endpoint = url),
+        set: |upstream, given| parse_endpoint(&given.into_text()).map(|url| upstream.token_endpoint = url),
     },
     UpstreamField {
         key: "userinfo_endpoint",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "URL that returns the user as a JSON object. Required for `oauth2`.",
-        set: |upstream, given| endpoint(&given.text()).map(|url| upstream.userinfo_endpoint = url),
+        set: |upstream, given| parse_endpoint(&given.into_text()).map(|url| upstream.userinfo_endpoint = url),
     },
     UpstreamField {
         key: "base_url",
@@ -287,11 +291,11 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Origin of a GitHub Enterprise instance, such as `https://github.example.com`. Defaults to \
                   `https://github.com`.",
-        set: |upstream, given| base_url(&given.text()).map(|url| upstream.base_url = url),
+        set: |upstream, given| base_url(&given.into_text()).map(|url| upstream.base_url = url),
     },
 ];
 
-pub(super) fn find(key: &str) -> Result<&'static UpstreamField, String> {
+pub(super) fn find_field(key: &str) -> Result<&'static UpstreamField, String> {
     let names = || FIELDS.iter().map(|field| field.key).collect::<Vec<_>>().join(", ");
     FIELDS.iter().find(|field| field.key == key).ok_or_else(|| format!("unknown key; valid keys are {}", names()))
 }
@@ -309,7 +313,7 @@ pub fn with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf, Stri
     let mut upstreams = settings.upstreams.clone();
     for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
         let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
-        let secret = secret_text::password(path).and_then(|secret| non_empty(trim_pasted(&secret)));
+        let secret = secret_text::read_password(path).and_then(|secret| non_empty(trim_pasted(&secret)));
         upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
     Ok(upstreams)
@@ -329,7 +333,7 @@ fn name(name: String) -> Result<String, String> {
     }
 }
 
-fn issuer(issuer: String) -> Result<String, String> {
+fn parse_issuer(issuer: String) -> Result<String, String> {
     let uri: Option<hyper::Uri> = issuer.parse().ok();
     let is_issuer = uri.is_some_and(|uri| {
         matches!(uri.scheme_str(), Some("https" | "http")) && uri.authority().is_some() && uri.query().is_none()
@@ -341,7 +345,7 @@ fn issuer(issuer: String) -> Result<String, String> {
     }
 }
 
-fn endpoint(text: &str) -> Result<String, String> {
+fn parse_endpoint(text: &str) -> Result<String, String> {
     let url = text.trim();
     let is_web = |uri: hyper::Uri| matches!(uri.scheme_str(), Some("https" | "http")) && uri.host().is_some();
     match url.parse().is_ok_and(is_web) && !url.contains('#') {
@@ -352,7 +356,7 @@ fn endpoint(text: &str) -> Result<String, String> {
 
 /// Normalizes the origin, because accounts are stored under an issuer that is derived from it.
 fn base_url(text: &str) -> Result<String, String> {
-    let origin = endpoint(text.trim().trim_end_matches('/')).ok();
+    let origin = parse_endpoint(text.trim().trim_end_matches('/')).ok();
     match origin.filter(|origin| !symbolon_core::uri::without_scheme(origin).contains(['/', '?', '@'])) {
         Some(origin) => Ok(crate::formats::urls::origin_of(&origin)),
         None => Err(format!("{text:?} is not a valid origin; expected a value such as https://github.example.com")),
@@ -360,7 +364,7 @@ fn base_url(text: &str) -> Result<String, String> {
 }
 
 /// An entry may list several scopes separated by spaces, as providers' documentation does.
-fn scopes(entries: &[String]) -> Result<Vec<String>, String> {
+fn parse_scopes(entries: &[String]) -> Result<Vec<String>, String> {
     let scope = |scope: &str| match scope.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte)) {
         true => Ok(scope.to_owned()),
         false => Err(format!("{scope:?} is not a valid scope; use printable ASCII characters other than \" and \\")),
@@ -368,7 +372,7 @@ fn scopes(entries: &[String]) -> Result<Vec<String>, String> {
     entries.iter().flat_map(|entry| entry.split_whitespace()).map(scope).collect()
 }
 
-fn claim(text: &str) -> Result<(String, String), String> {
+fn parse_claim_mapping(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, source)| (claim.trim().to_owned(), source.trim().to_owned()));
     pair.filter(|(claim, source)| CLAIMS.contains(&claim.as_str()) && !source.is_empty()).ok_or_else(|| {
         let claims = CLAIMS.join(", ");
@@ -376,7 +380,7 @@ fn claim(text: &str) -> Result<(String, String), String> {
     })
 }
 
-pub(super) fn group(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_group_mapping(text: &str) -> Result<(String, String), String> {
     let parts = text.rsplit_once('=').map(|(value, group)| (value.trim().to_owned(), group.trim().to_owned()));
     parts
         .filter(|(value, group)| !value.is_empty() && symbolon_core::state::text::check_name("group", group).is_ok())
@@ -384,3 +388,7 @@ pub(super) fn group(text: &str) -> Result<(String, String), String> {
             format!("{text:?} is not a valid group mapping; expected a value such as \"their-group = our-group\"")
         })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::INTRODUCTION as HEAD;

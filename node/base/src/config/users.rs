@@ -38,7 +38,7 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some("admins"),
         meaning: "Members of this group are administrators. \
                   This is the initial value: in a cluster, change it with `symbolon group roles`.",
-        set: |s, v| non_empty(v.text()).map(|text| s.admin_group = text),
+        set: |s, v| non_empty(v.into_text()).map(|text| s.admin_group = text),
     },
     Opt {
         key: "users.helper_group",
@@ -49,7 +49,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   other changes, or act on administrators or other help desk members. If empty, the role is disabled. \
                   This is the initial value: in a cluster, change it with `symbolon group roles`.",
         set: |s, v| {
-            s.helper_group = v.text();
+            s.helper_group = v.into_text();
             Ok(())
         },
     },
@@ -129,7 +129,7 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
             check_name("groups", group)
                 .map_err(|invalid| error(Some(start), format!("{invalid}; found {group:?}")))?;
         }
-        if let Err(problem) = password::check_form(&password_hash) {
+        if let Err(problem) = password::validate_hash(&password_hash) {
             return Err(error(Some(start), format!("password_hash of {name:?}: {problem}")));
         }
         all.push(StaticUser { name, password_hash, groups, protected });

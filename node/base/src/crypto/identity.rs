@@ -15,9 +15,9 @@ use symbolon_core::crypto::{Crypto, Secret32};
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use crate::crypto::password::{MAX_PASSWORD_BYTES, derive, new_derivation};
+use crate::crypto::password::{MAX_PASSWORD_BYTES, derive_key, new_derivation};
 use crate::crypto::secret_text;
-use crate::permissions::OTHERS;
+use crate::permissions::OTHERS_BITS;
 
 const HEADER: &str = "symbolon-identity-v1";
 /// The first line of a file that is protected by a key. The second says how the key is derived, the third holds the encrypted content.
@@ -101,8 +101,8 @@ impl ProtectionKey {
     ///
     /// # Errors
     /// The parameters are malformed, or cost too much.
-    pub fn derived(&self, derivation: &str) -> Result<Secret32, IdentityError> {
-        derive(&self.normalized, derivation).map_err(IdentityError::Key)
+    pub fn derive_secret(&self, derivation: &str) -> Result<Secret32, IdentityError> {
+        derive_key(&self.normalized, derivation).map_err(IdentityError::Key)
     }
 
     /// Whether the key is short enough for an attacker with the disk to guess it offline.
@@ -135,7 +135,7 @@ pub fn load(path: &Path, key: Option<&ProtectionKey>, crypto: &Crypto) -> Result
     let io = |source| IdentityError::Io { path: path.to_owned(), source };
     let metadata = fs::metadata(path).map_err(io)?;
     let mode = metadata.permissions().mode() & 0o777;
-    if mode & OTHERS != 0 {
+    if mode & OTHERS_BITS != 0 {
         return Err(IdentityError::Mode { path: path.to_owned(), mode });
     }
     if metadata.len() > MAX_FILE_BYTES {
@@ -167,7 +167,7 @@ pub fn parse(
     let key = key.ok_or_else(|| IdentityError::Locked { path: path.to_owned() })?;
     let (nonce, ciphertext) = body.split_first_chunk().ok_or_else(damaged)?;
     for form in [&key.normalized].into_iter().chain(&key.raw) {
-        let derived = derive(form, derivation).map_err(|_| damaged())?;
+        let derived = derive_key(form, derivation).map_err(|_| damaged())?;
         if let Some(plaintext) = crypto.aead.open(&derived, nonce, head.as_bytes(), ciphertext) {
             return IdentityKeys::from_bytes(crypto, &plaintext).ok_or_else(damaged);
         }
@@ -195,7 +195,8 @@ pub fn rewrite(
     // Check that the new content can be read back before it replaces a working identity file.
     let read = parse(path, text.as_bytes(), key, crypto)?;
     assert!(read.to_bytes() == keys.to_bytes(), "the identity stays the same");
-    write_over(path, text.as_bytes(), 0o600).map_err(|source| IdentityError::Io { path: path.to_owned(), source })
+    write_atomically(path, text.as_bytes(), 0o600)
+        .map_err(|source| IdentityError::Io { path: path.to_owned(), source })
 }
 
 fn encode_plain(keys: &IdentityKeys) -> Zeroizing<String> {
@@ -209,7 +210,7 @@ fn encode_protected(
     crypto: &Crypto,
 ) -> Result<Zeroizing<String>, IdentityError> {
     let derivation = new_derivation(crypto);
-    let derived = derive(&key.normalized, &derivation).map_err(IdentityError::Key)?;
+    let derived = derive_key(&key.normalized, &derivation).map_err(IdentityError::Key)?;
     let (head, nonce) = (format!("{PROTECTED_HEADER}\n{derivation}"), crypto.bytes::<12>());
     let ciphertext = crypto.aead.seal(&derived, &nonce, head.as_bytes(), keys.to_bytes().as_slice());
     let body = with_checksum(&[&nonce[..], &ciphertext].concat());
@@ -234,7 +235,7 @@ pub fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 }
 
 /// Writes a file completely or not at all, and syncs it and its directory. Replaces the file if it exists.
-pub fn write_over(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+pub fn write_atomically(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     fs::rename(write_temporary(path, bytes, mode)?, path)?;
     sync_directory(path)
 }
@@ -269,3 +270,7 @@ fn checksum(content: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let digest = Sha256::digest(content);
     std::array::from_fn(|i| digest[i])
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::write_atomically as write_over;

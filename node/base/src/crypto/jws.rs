@@ -1,5 +1,5 @@
-//! Signing keys for clients that do not support ES256, made by aws-lc. It takes up to a second to make an RSA key, so a thread of its own does it,
-//! and the caller asks again later.
+//! Generates signing keys with aws-lc for clients that do not support ES256. An RSA key takes up to a second, so it
+//! is generated on a separate thread while the caller polls for it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -106,15 +106,15 @@ impl JwsKeys for AwsJws {
 impl AwsJws {
     /// Returns the RSA key that was made since the last call. If there is none, begins to make one.
     fn next_rsa_key(&self) -> Option<Zeroizing<Vec<u8>>> {
-        let mut next = locked(&self.next);
+        let mut next = lock_next_key(&self.next);
         match std::mem::take(&mut *next) {
             NextRsaKey::Ready(key) => return Some(key),
             NextRsaKey::Generating => *next = NextRsaKey::Generating,
             NextRsaKey::None => {
                 let shared = self.next.clone();
                 let thread = std::thread::Builder::new().name("rsa-key".to_owned()).spawn(move || {
-                    let made = new_rsa_key();
-                    *locked(&shared) = made.map_or(NextRsaKey::None, NextRsaKey::Ready);
+                    let generated = new_rsa_key();
+                    *lock_next_key(&shared) = generated.map_or(NextRsaKey::None, NextRsaKey::Ready);
                 });
                 match thread {
                     Ok(_) => *next = NextRsaKey::Generating,
@@ -128,7 +128,7 @@ impl AwsJws {
     }
 }
 
-fn locked(next: &Mutex<NextRsaKey>) -> MutexGuard<'_, NextRsaKey> {
+fn lock_next_key(next: &Mutex<NextRsaKey>) -> MutexGuard<'_, NextRsaKey> {
     next.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -7,7 +7,7 @@ use argon2::password_hash::phc::{Output, ParamsString, PasswordHash, Salt};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use subtle::ConstantTimeEq;
 use symbolon_core::crypto::{Crypto, Secret32};
-use symbolon_core::login::foreign_hash::{self, Scheme};
+use symbolon_core::login::foreign_hash::{self, HashScheme};
 use symbolon_core::state::name::normalize_password;
 use zeroize::Zeroizing;
 
@@ -17,15 +17,15 @@ const MEMORY_KIB: u32 = 19 * 1024;
 const PASSES: u32 = 2;
 /// The most memory that a hash in the users file may require, in KiB.
 const MAX_MEMORY_KIB: u32 = 64 * 1024;
-/// The most passes that a hash in the users file may require.
+/// The maximum number of passes that a hash in the users file may require.
 const MAX_PASSES: u32 = 16;
-/// The most lanes that a hash in the users file may require.
+/// The maximum number of lanes that a hash in the users file may require.
 const MAX_LANES: u32 = 4;
 /// The longest password, in bytes. RFC 9106 allows longer ones.
 pub const MAX_PASSWORD_BYTES: usize = 1024;
 
-/// Memory for deriving a key from a passphrase, in KiB. It is more than for a password, since a key is derived only once at a start, and somebody
-/// who has the disk can guess as long as they like.
+/// Memory for deriving a key from a passphrase, in KiB. It is more than for a password, since a key is derived only
+/// once at startup, and an attacker who has the disk can guess offline.
 const KEY_MEMORY_KIB: u32 = MAX_MEMORY_KIB;
 const KEY_PASSES: u32 = 3;
 
@@ -42,7 +42,7 @@ pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
     }
     let params = Params::new(MEMORY_KIB, PASSES, 1, Some(OUTPUT_BYTES)).expect("the parameters are within RFC 9106");
     let salt = crypto.bytes::<SALT_BYTES>();
-    let output = compute(
+    let output = compute_hash(
         normalize_password(password).as_bytes(),
         salt.as_slice(),
         &params,
@@ -60,11 +60,11 @@ pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
 }
 
 /// Checks that a string is an Argon2id hash within the cost limits.
-pub fn check_form(phc: &str) -> Result<(), String> {
+pub fn validate_hash(phc: &str) -> Result<(), String> {
     ParsedHash::read(phc).map(drop)
 }
 
-/// Returns true if the password matches the hash. A hash that both [`check_form`] and [`foreign_hash::parse`] refuse
+/// Returns true if the password matches the hash. A hash that both [`validate_hash`] and [`foreign_hash::parse`] refuse
 /// matches no password, and no hash matches a password that [`hash`] refuses.
 ///
 /// Older builds hashed the password as it was typed. So a password that is not in its [form](password_form) is tried in both ways, and that takes
@@ -81,10 +81,10 @@ pub fn verify(password: &str, phc: &str) -> bool {
 }
 
 /// At most how many times longer [`verify`] takes for this password than for one of 16 ASCII characters.
-pub fn relative_cost(password: &str, scheme: Scheme) -> u32 {
+pub fn relative_cost(password: &str, scheme: HashScheme) -> u32 {
     match scheme {
-        Scheme::Argon2 { .. } if *normalize_password(password) != *password => 2,
-        Scheme::ShaCrypt { .. } => 1 + password.len().min(foreign::MAX_SHA_CRYPT_PASSWORD_BYTES) as u32 / 40,
+        HashScheme::Argon2 { .. } if *normalize_password(password) != *password => 2,
+        HashScheme::ShaCrypt { .. } => 1 + password.len().min(foreign::MAX_SHA_CRYPT_PASSWORD_BYTES) as u32 / 40,
         _ => 1,
     }
 }
@@ -107,9 +107,9 @@ pub fn new_derivation(crypto: &Crypto) -> String {
 ///
 /// # Errors
 /// The parameters are malformed, or cost too much.
-pub fn derive(passphrase: &[u8], derivation: &str) -> Result<Secret32, String> {
+pub fn derive_key(passphrase: &[u8], derivation: &str) -> Result<Secret32, String> {
     let (params, salt, _) = parse_phc(derivation)?;
-    let key = compute(passphrase, salt.as_ref(), &params, Algorithm::Argon2id, OUTPUT_BYTES)?;
+    let key = compute_hash(passphrase, salt.as_ref(), &params, Algorithm::Argon2id, OUTPUT_BYTES)?;
     Ok(Zeroizing::new(key.as_slice().try_into().expect("as long as was asked for")))
 }
 
@@ -127,7 +127,7 @@ impl ParsedHash {
 
     fn matches(&self, password: &str) -> bool {
         let ParsedHash { params, salt, output } = self;
-        compute(password.as_bytes(), salt.as_ref(), params, Algorithm::Argon2id, output.len())
+        compute_hash(password.as_bytes(), salt.as_ref(), params, Algorithm::Argon2id, output.len())
             .is_ok_and(|computed| bool::from(computed.ct_eq(output.as_bytes())))
     }
 }
@@ -149,7 +149,7 @@ fn invalid_hash() -> String {
     "is not an Argon2id hash in PHC format; create one with `symbolon user hash`".to_owned()
 }
 
-fn compute(
+fn compute_hash(
     password: &[u8],
     salt: &[u8],
     params: &Params,
@@ -167,3 +167,7 @@ fn run_argon2(argon2: &Argon2<'_>, password: &[u8], salt: &[u8], output: &mut [u
     memory.resize(blocks, Block::default());
     argon2.hash_password_into_with_memory(password, salt, output, &mut memory).map_err(|e| e.to_string())
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{derive_key as derive, validate_hash as check_form};

@@ -73,8 +73,8 @@ impl SigningKey for AwsSigningKey {
         let signature = signature.as_ref().try_into().expect("the fixed format of P-256 has 64 bytes");
         let signature = normalize_s(&signature).expect("a fresh signature is well-formed");
         // The node's own signatures are remembered as valid, since most tokens that it signs come back to it.
-        if let Some(cache_key) = SignatureDigest::of(&self.point, message, &signature) {
-            self.verified.add(cache_key);
+        if let Some(cache_key) = SignatureDigest::compute(&self.point, message, &signature) {
+            self.verified.insert(cache_key);
         }
         signature
     }
@@ -86,13 +86,13 @@ impl SigningKey for AwsSigningKey {
 
 impl VerifyingKey for AwsVerifyingKey {
     fn verify(&self, message: &[u8], signature: &Signature) -> bool {
-        let cache_key = SignatureDigest::of(&self.point, message, signature);
-        if cache_key.is_some_and(|cache_key| self.verified.has(cache_key)) {
+        let cache_key = SignatureDigest::compute(&self.point, message, signature);
+        if cache_key.is_some_and(|cache_key| self.verified.contains(cache_key)) {
             return true;
         }
         let is_valid = is_low_s(signature) && self.key.verify_sig(message, signature).is_ok();
         if let Some(cache_key) = cache_key.filter(|_| is_valid) {
-            self.verified.add(cache_key);
+            self.verified.insert(cache_key);
         }
         is_valid
     }

@@ -20,7 +20,7 @@ pub enum SecretFileError {
     /// The file cannot be read.
     #[error("{0}")]
     Io(#[from] std::io::Error),
-    /// Everybody on this machine may read the secret's file.
+    /// The secret's file is world-readable.
     #[error("has mode {0:03o}, so other users can access the secret: run chmod 600 on it")]
     Mode(u32),
     /// The file is too long to be a secret.
@@ -63,7 +63,7 @@ pub fn read(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFil
 ///
 /// # Errors
 /// A message: an error of [`read`], or the file contains no text.
-pub fn password(path: &Path) -> Result<Zeroizing<String>, String> {
+pub fn read_password(path: &Path) -> Result<Zeroizing<String>, String> {
     let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|error| error.to_string())?;
     match std::str::from_utf8(&secret) {
         Ok("") => Err("is empty".to_owned()),
@@ -103,4 +103,4 @@ fn is_mounted(path: &Path, mode: u32) -> bool {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{normalize as meant, read_raw as saved};
+pub use self::{normalize as meant, read_password as password, read_raw as saved};

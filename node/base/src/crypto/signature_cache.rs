@@ -1,6 +1,5 @@
-//! A cache of valid signatures: those that this node verified lately, and those that it made itself. To verify one
-//! again costs as much as everything else in an answer together, and most tokens come back to a node more than once.
-//! Invalid signatures are never cached.
+//! Caches the valid signatures that this node recently verified or created. Verification costs as much as all other
+//! work for a response, and most tokens are presented to a node more than once. Invalid signatures are never cached.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -34,7 +33,7 @@ impl Default for SignatureCache {
 
 impl SignatureDigest {
     /// Computes the cache key of a signature: a hash over the public key, the signature and the message.
-    pub(crate) fn of(key: &PublicPoint, message: &[u8], signature: &Signature) -> Option<SignatureDigest> {
+    pub(crate) fn compute(key: &PublicPoint, message: &[u8], signature: &Signature) -> Option<SignatureDigest> {
         if message.len() > MAX_MESSAGE_BYTES {
             return None;
         }
@@ -47,19 +46,19 @@ impl SignatureDigest {
 
 impl SignatureCache {
     /// Whether the signature is cached as valid.
-    pub(crate) fn has(&self, digest: SignatureDigest) -> bool {
-        self.row(digest).lock().unwrap_or_else(PoisonError::into_inner).digests.contains(&digest)
+    pub(crate) fn contains(&self, digest: SignatureDigest) -> bool {
+        self.cache_set(digest).lock().unwrap_or_else(PoisonError::into_inner).digests.contains(&digest)
     }
 
     /// Caches a valid signature.
-    pub(crate) fn add(&self, digest: SignatureDigest) {
-        let mut row = self.row(digest).lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn insert(&self, digest: SignatureDigest) {
+        let mut row = self.cache_set(digest).lock().unwrap_or_else(PoisonError::into_inner);
         let slot = row.oldest;
         row.digests[slot] = digest;
         row.oldest = (slot + 1) % SLOTS_PER_ROW;
     }
 
-    fn row(&self, SignatureDigest(hash): SignatureDigest) -> &Mutex<CacheSet> {
+    fn cache_set(&self, SignatureDigest(hash): SignatureDigest) -> &Mutex<CacheSet> {
         &self.0[usize::from(u16::from_le_bytes([hash[0], hash[1]])) % ROWS]
     }
 }

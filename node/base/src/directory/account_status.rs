@@ -4,7 +4,7 @@
 use ldap3::SearchEntry;
 use symbolon_core::time::Wall;
 
-use super::server::values;
+use super::server::attribute_values;
 use crate::formats::date;
 
 /// The LDAP attributes that determine whether an account is valid.
@@ -27,40 +27,40 @@ const IS_DISABLED: u32 = 2;
 /// Seconds from 1601, where Active Directory begins to count, to 1970.
 const SINCE_1601_S: u64 = 11_644_473_600;
 
-/// Whether the account is that of a person, and not of a computer.
-pub(super) fn is_person(entry: &SearchEntry) -> bool {
-    !values(entry, "objectClass").any(|class| class.eq_ignore_ascii_case("computer"))
+/// Whether the account belongs to a user, and not to a computer.
+pub(super) fn is_user_account(entry: &SearchEntry) -> bool {
+    !attribute_values(entry, "objectClass").any(|class| class.eq_ignore_ascii_case("computer"))
         && !has_flag(entry, MACHINE_OR_TRUST_ACCOUNT)
 }
 
 /// Whether an administrator locked the account, or it is outside its validity period.
 pub(super) fn is_inactive(entry: &SearchEntry, now: Wall) -> bool {
-    let is_past = |attribute: &str| values(entry, attribute).any(|time| has_ended(time, now));
+    let is_past = |attribute: &str| attribute_values(entry, attribute).any(|time| has_ended(time, now));
     is_locked(entry)
-        || values(entry, "accountExpires").any(|ticks| has_expired(ticks, now))
+        || attribute_values(entry, "accountExpires").any(|ticks| has_expired(ticks, now))
         || is_past("krbPrincipalExpiration")
         || is_past("pwdEndTime")
-        || values(entry, "pwdStartTime").any(|time| !has_started(time, now))
-        || values(entry, "shadowExpire").any(|day| has_reached_day(day, now))
+        || attribute_values(entry, "pwdStartTime").any(|time| !has_started(time, now))
+        || attribute_values(entry, "shadowExpire").any(|day| has_reached_day(day, now))
 }
 
 /// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
 /// Kerberos refuses it.
 pub(super) fn has_expired_password(entry: &SearchEntry, now: Wall) -> bool {
-    values(entry, "krbPasswordExpiration").any(|time| has_ended(time, now))
+    attribute_values(entry, "krbPasswordExpiration").any(|time| has_ended(time, now))
 }
 
 /// Whether an administrator locked the account, by the attributes of Active Directory, FreeIPA and OpenLDAP.
 fn is_locked(entry: &SearchEntry) -> bool {
     has_flag(entry, IS_DISABLED)
-        || values(entry, "nsAccountLock").any(|locked| locked.eq_ignore_ascii_case("true"))
+        || attribute_values(entry, "nsAccountLock").any(|locked| locked.eq_ignore_ascii_case("true"))
         // This value means a permanent lock. For a lock of some minutes, after wrong passwords, the attribute has the time at which it began.
-        || values(entry, "pwdAccountLockedTime").any(|since| since == "000001010000Z")
+        || attribute_values(entry, "pwdAccountLockedTime").any(|since| since == "000001010000Z")
 }
 
 fn has_flag(entry: &SearchEntry, flag: u32) -> bool {
     // Active Directory stores the flags as a signed integer.
-    let mut flags = values(entry, "userAccountControl").filter_map(|flags| flags.parse::<i64>().ok());
+    let mut flags = attribute_values(entry, "userAccountControl").filter_map(|flags| flags.parse::<i64>().ok());
     flags.any(|flags| flags & i64::from(flag) != 0)
 }
 

@@ -1,5 +1,5 @@
-//! Resolves the groups of many users for a survey. It gives the same result as the lookup at sign-in, but searches once
-//! for each group instead of once for each user.
+//! Resolves the LDAP groups of many users during an account scan. It gives the same result as the lookup at sign-in,
+//! but searches once for each group instead of once for each user.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -7,8 +7,8 @@ use std::iter::once;
 
 use ldap3::{SearchEntry, ldap_escape};
 
-use super::groups::{self, FoundGroups, Groups, IN_CHAIN, MAX_GROUPS};
-use super::server::{LdapSession, ServerKind, values};
+use super::groups::{self, FoundGroups, IN_CHAIN, MAX_GROUPS, MappedGroups};
+use super::server::{LdapSession, ServerKind, attribute_values};
 use crate::config::DirectorySettings;
 use crate::formats::dn::Dn;
 
@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 32 << 20;
 const ENTRY_BYTES: usize = 100;
 const MEMBER_ATTRIBUTES: [&str; 3] = ["member", "uniqueMember", "memberUid"];
 
-/// What one survey has read about groups.
+/// The group data that one account scan has read.
 #[derive(Default)]
 pub(super) struct GroupCache {
     /// The groups that a search found, by its base and filter.
@@ -29,23 +29,23 @@ pub(super) struct GroupCache {
 }
 
 impl GroupCache {
-    /// The groups of each person, in order. `None` for a person who is in too many groups.
-    pub(super) async fn resolve(
+    /// The groups of each user, in order. `None` for a user who is in too many groups.
+    pub(super) async fn resolve_groups(
         &mut self,
         session: &mut LdapSession,
         settings: &DirectorySettings,
         people: &[&SearchEntry],
-    ) -> Result<Vec<Option<Groups>>, String> {
+    ) -> Result<Vec<Option<MappedGroups>>, String> {
         let mut all: Vec<FoundGroups> = people.iter().map(|_| FoundGroups::default()).collect();
         if settings.groups.is_empty() && settings.group_branches.is_empty() {
-            return Ok(all.iter().map(|_| Some(Groups::default())).collect());
+            return Ok(all.iter().map(|_| Some(MappedGroups::default())).collect());
         }
         for (person, found) in people.iter().zip(&mut all) {
-            found.add(values(person, &settings.groups_attribute));
+            found.add(attribute_values(person, &settings.groups_attribute));
         }
         // In 389 Directory Server, `memberOf` includes nested groups.
         let needs_search = session.kind != ServerKind::Ds389 || !settings.groups_base.is_empty();
-        for base in if needs_search { groups::bases(settings) } else { Vec::new() } {
+        for base in if needs_search { groups::search_bases(settings) } else { Vec::new() } {
             if session.kind != ServerKind::ActiveDirectory {
                 self.add_direct(session, &base, people, &mut all).await?;
             }
@@ -59,7 +59,7 @@ impl GroupCache {
             .collect())
     }
 
-    /// Adds the groups under `base` that list these people as members.
+    /// Adds the groups under `base` that list these users as members.
     async fn add_direct(
         &mut self,
         session: &mut LdapSession,
@@ -69,12 +69,12 @@ impl GroupCache {
     ) -> Result<(), String> {
         let (mut terms, mut keys) = (Vec::new(), Vec::new());
         for person in people {
-            let uid = values(person, "uid").next();
+            let uid = attribute_values(person, "uid").next();
             terms.push(groups::member_filter(std::slice::from_ref(&person.dn), uid));
             keys.push([dn_key(&person.dn), uid.map(hash)]);
         }
         for group in session.search_any(base, "", &terms, &["1.1"]).await? {
-            let members = self.members(session, &group.dn).await?;
+            let members = self.member_hashes(session, &group.dn).await?;
             for (keys, found) in keys.iter().zip(&mut *all) {
                 if keys.iter().flatten().any(|key| members.binary_search(key).is_ok()) {
                     found.add(once(group.dn.as_str()));
@@ -84,7 +84,7 @@ impl GroupCache {
         Ok(())
     }
 
-    /// Adds the primary group of Active Directory, and the groups under `base` that contain the person's groups.
+    /// Adds the primary group of Active Directory, and the groups under `base` that contain the user's groups.
     async fn add_indirect(
         &mut self,
         session: &mut LdapSession,
@@ -96,46 +96,52 @@ impl GroupCache {
         let mut next: Vec<String> = found.entries.values().cloned().collect();
         if let Some(sid) = groups::primary_group(person).filter(|_| is_active_directory) {
             let filter = format!("(objectSid={sid})");
-            next.extend_from_slice(self.search(session, groups::domain(&person.dn), &filter).await?);
-            found.add(self.search(session, base, &filter).await?.iter().map(String::as_str));
+            next.extend_from_slice(self.cached_search(session, groups::domain_part(&person.dn), &filter).await?);
+            found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
         }
         while let Some(group) = next.pop().filter(|_| found.entries.len() <= MAX_GROUPS) {
             let filter = match is_active_directory {
                 true => format!("({IN_CHAIN}={})", ldap_escape(group.as_str())),
                 false => groups::member_filter(&[group], None),
             };
-            let new = found.add(self.search(session, base, &filter).await?.iter().map(String::as_str));
+            let new = found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
             // Active Directory has already followed the nesting.
             next.extend(new.into_iter().filter(|_| !is_active_directory));
         }
         Ok(())
     }
 
-    async fn search(&mut self, session: &mut LdapSession, base: &str, filter: &str) -> Result<&[String], String> {
+    async fn cached_search(
+        &mut self,
+        session: &mut LdapSession,
+        base: &str,
+        filter: &str,
+    ) -> Result<&[String], String> {
         let key = (base.to_owned(), filter.to_owned());
         if !self.searches.contains_key(&key) {
             let found = groups::search(session, base, filter).await?;
-            self.reserve(found.iter().chain([&key.0, &key.1]).map(|text| ENTRY_BYTES + text.len()).sum());
+            self.reserve_bytes(found.iter().chain([&key.0, &key.1]).map(|text| ENTRY_BYTES + text.len()).sum());
             self.searches.insert(key.clone(), found);
         }
         Ok(&self.searches[&key])
     }
 
-    async fn members(&mut self, session: &mut LdapSession, group: &str) -> Result<&[u64], String> {
+    async fn member_hashes(&mut self, session: &mut LdapSession, group: &str) -> Result<&[u64], String> {
         if !self.members.contains_key(group) {
             let mut members = Vec::new();
             if let Some(entry) = session.read(group, &MEMBER_ATTRIBUTES).await? {
-                let [member, unique_member, member_uid] = MEMBER_ATTRIBUTES.map(|name| values(&entry, name));
+                let [member, unique_member, member_uid] =
+                    MEMBER_ATTRIBUTES.map(|name| attribute_values(&entry, name));
                 members.extend(member.chain(unique_member).filter_map(dn_key).chain(member_uid.map(hash)));
             }
             members.sort_unstable();
-            self.reserve(ENTRY_BYTES + group.len() + size_of_val(&members[..]));
+            self.reserve_bytes(ENTRY_BYTES + group.len() + size_of_val(&members[..]));
             self.members.insert(group.to_owned(), members);
         }
         Ok(&self.members[group])
     }
 
-    fn reserve(&mut self, bytes: usize) {
+    fn reserve_bytes(&mut self, bytes: usize) {
         if self.bytes + bytes > MAX_BYTES {
             *self = GroupCache::default();
         }
@@ -147,7 +153,7 @@ fn dn_key(name: &str) -> Option<u64> {
     Dn::parse(name).map(hash)
 }
 
-/// A collision cannot grant a membership: the survey only selects the users who are looked up individually.
+/// A collision cannot grant a membership: the account scan only selects the users who are looked up individually.
 fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);

@@ -6,14 +6,14 @@ use std::fmt::Write as _;
 use ldap3::{SearchEntry, ldap_escape};
 use symbolon_core::state::text::check_name;
 
-use super::server::{LdapSession, ServerKind, bytes, values};
+use super::server::{LdapSession, ServerKind, attribute_bytes, attribute_values};
 use crate::config;
 use crate::formats::dn::{self, Dn, normalize_value};
 
-/// The LDAP attributes of a person that are needed to find their groups.
+/// The LDAP attributes of a user that are needed to find their groups.
 pub(super) const ATTRIBUTES: &[&str] = &["uid", "objectSid", "primaryGroupID"];
 
-/// The most groups of one person that are read.
+/// The maximum number of groups that are read for one user.
 pub(super) const MAX_GROUPS: usize = 1024;
 /// The deepest nesting of groups in groups that is followed.
 const MAX_DEPTH: usize = 16;
@@ -22,9 +22,9 @@ const GROUPS_PER_SEARCH: usize = 50;
 /// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
 pub(super) const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
 
-/// The groups in Symbolon that a person gets by their groups in the directory.
+/// The Symbolon groups to which a user's directory groups map.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Groups {
+pub(super) struct MappedGroups {
     /// Groups of the directory that the configuration maps to other groups, spelled as in the configuration.
     pub mapped: BTreeSet<String>,
     /// Groups that keep their own names in Symbolon.
@@ -40,16 +40,18 @@ pub(super) async fn resolve(
     session: &mut LdapSession,
     settings: &config::DirectorySettings,
     user: &SearchEntry,
-) -> Result<Groups, String> {
+) -> Result<MappedGroups, String> {
     if settings.groups.is_empty() && settings.group_branches.is_empty() {
-        return Ok(Groups::default());
+        return Ok(MappedGroups::default());
     }
     let mut found = FoundGroups::default();
-    found.add(values(user, &settings.groups_attribute));
-    for base in bases(settings) {
+    found.add(attribute_values(user, &settings.groups_attribute));
+    for base in search_bases(settings) {
         match session.kind {
             ServerKind::ActiveDirectory => found.add_in_chain(session, &base, user).await?,
-            ServerKind::Ds389 | ServerKind::Generic => found.walk(session, &base, user, settings).await?,
+            ServerKind::Ds389 | ServerKind::Generic => {
+                found.add_nested_groups(session, &base, user, settings).await?
+            }
         }
     }
     let groups = found.apply_mappings(settings);
@@ -60,7 +62,7 @@ pub(super) async fn resolve(
 }
 
 /// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
-pub(super) fn bases(settings: &config::DirectorySettings) -> Vec<String> {
+pub(super) fn search_bases(settings: &config::DirectorySettings) -> Vec<String> {
     let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
     let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
     let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
@@ -71,7 +73,7 @@ pub(super) fn bases(settings: &config::DirectorySettings) -> Vec<String> {
     bases.iter().filter(|(base, _)| !is_covered(base)).map(|(_, text)| (*text).to_owned()).collect()
 }
 
-/// Groups of a person, each once.
+/// A user's groups, without duplicates.
 #[derive(Default)]
 pub(super) struct FoundGroups {
     /// Groups with a distinguished name, as the directory writes it.
@@ -104,7 +106,7 @@ impl FoundGroups {
         if let Some(sid) = primary_group(user) {
             write!(filter, "(objectSid={sid})").expect("memory");
             // The primary group may lie outside of `base`, and still be a member of groups below it.
-            let primary = search(session, domain(&user.dn), &format!("(objectSid={sid})")).await?;
+            let primary = search(session, domain_part(&user.dn), &format!("(objectSid={sid})")).await?;
             for group in &primary {
                 write!(filter, "({IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
             }
@@ -114,8 +116,8 @@ impl FoundGroups {
         Ok(())
     }
 
-    /// Looks for groups that name the person, then for those that name these groups, and so on.
-    async fn walk(
+    /// Finds the groups that list the user, then those that list these groups, and so on.
+    async fn add_nested_groups(
         &mut self,
         session: &mut LdapSession,
         base: &str,
@@ -127,7 +129,7 @@ impl FoundGroups {
             return Ok(());
         }
         let mut next: Vec<String> = self.entries.values().cloned().chain([user.dn.clone()]).collect();
-        let mut uid = values(user, "uid").next();
+        let mut uid = attribute_values(user, "uid").next();
         for _ in 0..MAX_DEPTH {
             let mut found = Vec::new();
             for batch in next.chunks(GROUPS_PER_SEARCH) {
@@ -138,13 +140,13 @@ impl FoundGroups {
                 return Ok(());
             }
             if self.entries.len() > MAX_GROUPS {
-                return Err(too_many());
+                return Err(too_many_groups_error());
             }
         }
         Err(format!("groups are nested more than {MAX_DEPTH} levels deep"))
     }
 
-    pub(super) fn apply_mappings(&self, settings: &config::DirectorySettings) -> Groups {
+    pub(super) fn apply_mappings(&self, settings: &config::DirectorySettings) -> MappedGroups {
         let is_member = |group: &str| {
             Dn::parse(group).is_some_and(|dn| self.entries.contains_key(&dn))
                 || self.folded_names.contains(&normalize_value(group))
@@ -153,7 +155,7 @@ impl FoundGroups {
             settings.groups.iter().map(|(group, _)| group).filter(|group| is_member(group)).cloned().collect();
         let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
         let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
-        let mut groups = Groups { mapped, ..Groups::default() };
+        let mut groups = MappedGroups { mapped, ..MappedGroups::default() };
         for (_, name) in below {
             match dn::common_name(name).filter(|group| check_name("group", group).is_ok()) {
                 Some(group) => groups.own.extend([group]),
@@ -166,15 +168,15 @@ impl FoundGroups {
 
 /// The names of all groups below `base` that match a filter.
 pub(super) async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
-    let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many)?;
+    let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many_groups_error)?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }
 
-fn too_many() -> String {
+fn too_many_groups_error() -> String {
     format!("the user is a member of more than {MAX_GROUPS} groups, or of more than the server's size limit allows")
 }
 
-/// A filter for the groups that have one of these entries as a member, or a person by their `uid` (RFC 2307).
+/// A filter for the groups that have one of these entries as a member, or a user by their `uid` (RFC 2307).
 pub(super) fn member_filter(entries: &[String], uid: Option<&str>) -> String {
     let mut filter = "(|".to_owned();
     for entry in entries {
@@ -188,16 +190,17 @@ pub(super) fn member_filter(entries: &[String], uid: Option<&str>) -> String {
 }
 
 /// The part of a name in Active Directory that names the domain.
-pub(super) fn domain(name: &str) -> &str {
+pub(super) fn domain_part(name: &str) -> &str {
     let at = name.to_ascii_lowercase().find(",dc=");
     at.map_or(name, |at| &name[at + 1..])
 }
 
-/// The security identifier of the person's primary group, escaped for a filter: the person's own identifier with another last number. The group
-/// does not list the person as a member, and the person's attributes do not name the group.
+/// The security identifier of the user's primary group, escaped for a filter: the user's own identifier with a
+/// different last number. The group does not list the user as a member, and the user's attributes do not name the
+/// group.
 pub(super) fn primary_group(user: &SearchEntry) -> Option<String> {
-    let group: u32 = values(user, "primaryGroupID").next()?.parse().ok()?;
-    let (domain, _) = bytes(user, "objectSid")?.split_last_chunk::<4>()?;
+    let group: u32 = attribute_values(user, "primaryGroupID").next()?.parse().ok()?;
+    let (domain, _) = attribute_bytes(user, "objectSid")?.split_last_chunk::<4>()?;
     let mut text = String::new();
     for byte in domain.iter().chain(&group.to_le_bytes()) {
         write!(text, "\\{byte:02x}").expect("memory");

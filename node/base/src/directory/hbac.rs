@@ -8,7 +8,7 @@ use symbolon_core::config::MAX_HBAC_RULES;
 use symbolon_core::login::hbac::{HbacRequest, HbacRule, HbacSelector};
 
 use super::groups::MAX_GROUPS;
-use super::server::{LdapSession, SearchError, ServerKind, values};
+use super::server::{LdapSession, SearchError, ServerKind, attribute_values};
 use crate::config::DirectorySettings;
 use crate::formats::dn::{self, Dn};
 
@@ -43,7 +43,7 @@ impl Hbac {
     /// # Errors
     /// The server failed, so that another one should be tried.
     pub(super) async fn read(session: &mut LdapSession, settings: &DirectorySettings) -> Result<Hbac, String> {
-        let mut hbac = Hbac { suffix: suffix(&settings.people).to_owned(), ..Hbac::default() };
+        let mut hbac = Hbac { suffix: domain_suffix(&settings.people).to_owned(), ..Hbac::default() };
         if !settings.hbac_group.is_empty() {
             let outcome = hbac.read_rules(session, settings).await;
             hbac.or_default(outcome)?;
@@ -59,7 +59,7 @@ impl Hbac {
         if self.rules.is_empty() {
             return Ok(false);
         }
-        let ancestry = self.ancestry(session, "cn=groups,cn=accounts", user).await;
+        let ancestry = self.read_ancestry(session, "cn=groups,cn=accounts", user).await;
         let is_allowed = ancestry.map(|ancestry| {
             let user = ancestry.into_keys().collect();
             HbacRequest { user: &user, host: &self.host, service: &self.service }.is_allowed_by(&self.rules)
@@ -88,10 +88,11 @@ impl Hbac {
         settings: &DirectorySettings,
     ) -> Result<(), SearchError> {
         let filter = format!("(&(objectClass=ipaHost)(fqdn={}))", ldap_escape(settings.hbac_host.as_str()));
-        let host = self.find(session, ["cn=computers,cn=accounts", "cn=hostgroups,cn=accounts"], &filter).await?;
+        let host =
+            self.find_ancestry(session, ["cn=computers,cn=accounts", "cn=hostgroups,cn=accounts"], &filter).await?;
         let filter = format!("(&(objectClass=ipaHBACService)(cn={}))", ldap_escape(settings.hbac_service.as_str()));
         let service =
-            self.find(session, ["cn=hbacservices,cn=hbac", "cn=hbacservicegroups,cn=hbac"], &filter).await?;
+            self.find_ancestry(session, ["cn=hbacservices,cn=hbac", "cn=hbacservicegroups,cn=hbac"], &filter).await?;
 
         // FreeIPA has dropped deny rules, and SSSD reads only the others, too.
         let mut filter =
@@ -107,13 +108,13 @@ impl Hbac {
             let host = &settings.hbac_host;
             return Err(SearchError::Unreadable(format!("no enabled rule for the host {host} is visible in {base}")));
         }
-        self.rules = rules.iter().map(rule).collect();
+        self.rules = rules.iter().map(parse_rule).collect();
         (self.host, self.service) = (host.into_keys().collect(), service.into_keys().collect());
         Ok(())
     }
 
     /// The ancestry of the entry in `container` that matches a filter; empty if there is none.
-    async fn find(
+    async fn find_ancestry(
         &mut self,
         session: &mut LdapSession,
         [container, groups]: [&str; 2],
@@ -121,13 +122,13 @@ impl Hbac {
     ) -> Result<Ancestry, SearchError> {
         let base = format!("{container},{}", self.suffix);
         match session.search_if_readable(&base, filter, &[MEMBER_OF], 1).await?.first() {
-            Some(entry) => self.ancestry(session, groups, entry).await,
+            Some(entry) => self.read_ancestry(session, groups, entry).await,
             None => Ok(Ancestry::new()),
         }
     }
 
     /// An entry with the groups in `container` that contain it, directly or through other groups.
-    async fn ancestry(
+    async fn read_ancestry(
         &mut self,
         session: &mut LdapSession,
         container: &str,
@@ -140,10 +141,10 @@ impl Hbac {
         if session.kind == ServerKind::Ds389 {
             let base = Dn::parse(&base);
             let is_group = |(group, _): &(Dn, String)| base.as_ref().is_some_and(|base| group.is_within(base));
-            found.extend(values(entry, MEMBER_OF).filter_map(named).filter(is_group));
+            found.extend(attribute_values(entry, MEMBER_OF).filter_map(named).filter(is_group));
             return Ok(found);
         }
-        let mut next = parents(session, &base, &entry.dn).await?;
+        let mut next = parent_groups(session, &base, &entry.dn).await?;
         while let Some(name) = next.pop() {
             if Dn::parse(&name).is_none_or(|group| found.insert(group, name.clone()).is_some()) {
                 continue;
@@ -155,7 +156,7 @@ impl Hbac {
                 if self.parents.len() >= MAX_CACHED_GROUPS {
                     self.parents.clear();
                 }
-                self.parents.insert(name.clone(), parents(session, &base, &name).await?);
+                self.parents.insert(name.clone(), parent_groups(session, &base, &name).await?);
             }
             next.extend_from_slice(&self.parents[&name]);
         }
@@ -164,24 +165,25 @@ impl Hbac {
 }
 
 /// The groups below `base` that have this entry as a direct member.
-async fn parents(session: &mut LdapSession, base: &str, member: &str) -> Result<Vec<String>, SearchError> {
+async fn parent_groups(session: &mut LdapSession, base: &str, member: &str) -> Result<Vec<String>, SearchError> {
     let filter = format!("(member={})", ldap_escape(member));
     let found = session.search_if_readable(base, &filter, &["1.1"], MAX_GROUPS).await?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }
 
-fn rule(entry: &SearchEntry) -> HbacRule<Dn> {
-    let has =
-        |attribute: &str, wanted: &str| values(entry, attribute).any(|value| value.eq_ignore_ascii_case(wanted));
+fn parse_rule(entry: &SearchEntry) -> HbacRule<Dn> {
+    let has = |attribute: &str, wanted: &str| {
+        attribute_values(entry, attribute).any(|value| value.eq_ignore_ascii_case(wanted))
+    };
     let [users, hosts, services] = SELECTORS.map(|[category, members]| match has(category, "all") {
         true => HbacSelector::All,
-        false => HbacSelector::Listed(values(entry, members).filter_map(Dn::parse).collect()),
+        false => HbacSelector::Listed(attribute_values(entry, members).filter_map(Dn::parse).collect()),
     });
     HbacRule { is_enabled: has(ENABLED, "TRUE"), users, hosts, services }
 }
 
 /// The part of the users' base DN that starts at its first `dc`.
-fn suffix(people: &str) -> &str {
+fn domain_suffix(people: &str) -> &str {
     let is_domain = |name: &&str| name.split('=').next().is_some_and(|key| key.trim().eq_ignore_ascii_case("dc"));
     std::iter::successors(Some(people), |name| dn::parent(name)).find(is_domain).unwrap_or(people)
 }

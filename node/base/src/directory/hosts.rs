@@ -10,12 +10,12 @@ use std::time::Duration;
 use symbolon_core::config::{Config, Hosts};
 use tokio::sync::watch;
 
-use super::server::{LdapSession, values};
+use super::server::{LdapSession, attribute_values};
 use crate::config;
 use crate::crypto::identity::write_new;
 use crate::ports::Directory;
 use crate::runtime::handle::Handle;
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The maximum number of directory entries that name nodes. Each segment of a topology names two.
 const MAX_ENTRIES: usize = 4096;
@@ -29,7 +29,7 @@ pub(super) async fn read(
     let found = session.search(&settings.nodes, &settings.nodes_filter, &wanted, MAX_ENTRIES).await?;
     let found =
         found.ok_or_else(|| format!("the search for allowed hosts returned more than {MAX_ENTRIES} entries"))?;
-    let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| values(entry, attribute)));
+    let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| attribute_values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
     let names: BTreeSet<String> = names.filter(|name| !name.is_empty()).collect();
     // Directories hide entries that this node may not read. An empty result is therefore an error, so that it does
@@ -91,7 +91,7 @@ pub async fn poll(
             handle.reconfigure(|config| Config { directory_hosts: Some(hosts), ..config.clone() }).await;
         }
         tokio::select! {
-            () = stopped(&mut stop) => return,
+            () = wait_for_stop(&mut stop) => return,
             () = tokio::time::sleep(interval) => {}
         }
     }

@@ -35,7 +35,7 @@ mod gss {
 
     use crate::ports::{AcceptedTicket, BoxFuture, Kerberos, Ticket, TicketReply, VerifiedTicket};
 
-    /// The most tickets that are requested or verified at one time. Each blocks a thread.
+    /// The maximum number of tickets that are requested or verified concurrently. Each blocks a thread.
     const MAX_CONCURRENT: usize = 2;
     /// The flag of a context whose channel bindings match (`GSS_C_CHANNEL_BOUND_FLAG` of MIT Kerberos 1.19). They bind a ticket to one message.
     const CHANNEL_BOUND_FLAG: u32 = 2048;
@@ -73,7 +73,7 @@ mod gss {
     }
 
     /// The Kerberos credentials of one principal, or of all principals in the keytab.
-    fn keys(name: Option<&Name>, usage: CredUsage) -> Result<Cred, String> {
+    fn acquire_credentials(name: Option<&Name>, usage: CredUsage) -> Result<Cred, String> {
         let of = |mechanism| Cred::acquire(name, None, usage, Some(&OidSet::singleton(mechanism)?));
         // The Kerberos mechanism comes first, because its error says what is missing. The error of SPNEGO, which
         // browsers use too, gives no detail.
@@ -84,7 +84,7 @@ mod gss {
         let own = Name::new(format!("HTTP/{from}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(error_text)?;
         let with_remedy =
             |problem| format!("{problem}: set KRB5_CLIENT_KTNAME to a keytab that contains HTTP/{from}");
-        let own = keys(Some(&own), CredUsage::Initiate).map_err(with_remedy)?;
+        let own = acquire_credentials(Some(&own), CredUsage::Initiate).map_err(with_remedy)?;
         // As the name of a service, the host could be replaced by its canonical name in DNS, which can be forged.
         let other = Name::new(format!("HTTP/{to}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(error_text)?;
         let flags = CtxFlags::GSS_C_MUTUAL_FLAG | CtxFlags::GSS_C_INTEG_FLAG;
@@ -103,7 +103,7 @@ mod gss {
 
     fn verify_ticket(ticket: &[u8], message: &[u8]) -> Result<AcceptedTicket, String> {
         // Any key of the keytab will do, since a host may have several names.
-        let mut context = ServerCtx::new(Some(keys(None, CredUsage::Accept)?));
+        let mut context = ServerCtx::new(Some(acquire_credentials(None, CredUsage::Accept)?));
         let answer = context.step(ticket, Some(&Sha256::digest(message))).map_err(error_text)?;
         if !context.is_complete() {
             return Err("the ticket did not complete authentication".to_owned());

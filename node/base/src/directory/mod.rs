@@ -1,7 +1,9 @@
 //! The LDAP client, which verifies passwords and reads user attributes in an organization's directory, and Kerberos
 //! authentication. This module only fetches data; the core evaluates each response.
 
+mod account_scan;
 mod account_status;
+mod bind_result;
 mod group_cache;
 mod groups;
 mod hbac;
@@ -9,9 +11,7 @@ mod hosts;
 pub mod kerberos;
 mod probe;
 mod server;
-mod survey;
 mod users;
-mod verdict;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -29,7 +29,7 @@ use crate::ports::{self, BoxFuture, Clock};
 use crate::runtime::clock::SystemClock;
 
 pub use hosts::{load_saved, poll};
-use server::Servers;
+use server::LdapServers;
 
 /// The number of queries that may wait for each connection to the directory.
 const QUEUED_PER_CONNECTION: usize = 8;
@@ -54,9 +54,9 @@ pub enum DirectoryError {
     NoKerberos,
 }
 
-/// A directory that is asked over LDAP. Each query has a connection of its own.
+/// An LDAP directory client. Each query uses its own connection.
 pub struct Ldap {
-    servers: Arc<Servers>,
+    servers: Arc<LdapServers>,
     settings: Arc<config::DirectorySettings>,
     permits: Arc<Semaphore>,
     in_flight: Arc<AtomicUsize>,
@@ -68,19 +68,21 @@ impl Ldap {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &config::DirectorySettings) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
+    pub fn from_settings(
+        settings: &config::DirectorySettings,
+    ) -> Result<Option<Arc<dyn ports::Directory>>, DirectoryError> {
         if settings.urls.is_empty() {
             return Ok(None);
         }
         let password = match (&settings.password.0, &settings.password_file) {
             (given, Some(path)) if given.is_empty() => {
                 let wrong = |problem| DirectoryError::Password { path: path.clone(), problem };
-                secret_text::password(path).map_err(wrong)?
+                secret_text::read_password(path).map_err(wrong)?
             }
             (given, _) => given.clone(),
         };
         let (permits, in_flight) = (Arc::new(Semaphore::new(settings.connections)), Arc::default());
-        let servers = Arc::new(Servers::new(settings, password)?);
+        let servers = Arc::new(LdapServers::new(settings, password)?);
         Ok(Some(Arc::new(Ldap { servers, settings: Arc::new(settings.clone()), permits, in_flight })))
     }
 }
@@ -125,7 +127,7 @@ impl ports::Directory for Ldap {
     }
 
     fn survey(&self) -> Option<Box<dyn ports::DirectoryScan>> {
-        Some(Box::new(survey::LdapSurvey::new(self.servers.clone(), self.settings.clone())))
+        Some(Box::new(account_scan::LdapAccountScan::new(self.servers.clone(), self.settings.clone())))
     }
 }
 

@@ -9,7 +9,7 @@ use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use tokio::task::JoinSet;
 
 use super::hbac::Hbac;
-use super::server::{LdapSession, Servers};
+use super::server::{LdapServers, LdapSession};
 use super::users;
 use crate::config::DirectorySettings;
 use crate::formats::dn::Dn;
@@ -21,7 +21,7 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Tests all servers concurrently, and reports them in their configured order.
 pub(super) async fn run(
-    servers: Arc<Servers>,
+    servers: Arc<LdapServers>,
     settings: Arc<DirectorySettings>,
     user: Option<String>,
 ) -> ProbeReport {
@@ -29,7 +29,7 @@ pub(super) async fn run(
     for (index, url) in settings.urls.iter().cloned().enumerate() {
         let (servers, settings, user) = (servers.clone(), settings.clone(), user.clone());
         tests.spawn(async move {
-            let test = async { check(servers.connect(&url).await?, &settings, user).await };
+            let test = async { check_server(servers.connect(&url).await?, &settings, user).await };
             let outcome = tokio::time::timeout(SERVER_TIMEOUT, test).await;
             let outcome = outcome.unwrap_or_else(|_| Err("the request timed out".to_owned()));
             let located = |text: String| format!("directory server {url}: {text}");
@@ -41,17 +41,21 @@ pub(super) async fn run(
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
-async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option<String>) -> Result<String, String> {
+async fn check_server(
+    mut session: LdapSession,
+    given: &DirectorySettings,
+    user: Option<String>,
+) -> Result<String, String> {
     let settings = &users::with_defaults(given, session.kind);
     // Directories hide what the bind account may not read, and report no error.
     let sample = session.sample(&settings.people, &settings.filter, &[settings.id.as_str()]).await?;
-    let subjects = sample.iter().map(|entry| users::subject(entry, &settings.id));
+    let subjects = sample.iter().map(|entry| users::permanent_id(entry, &settings.id));
     subjects
         .reduce(Result::or)
         .ok_or("no users were found: check people, filter and the bind account's access")??;
     for name in settings.groups.iter().map(|(name, _)| name).chain(&settings.group_branches) {
         // Other mappings match values of `directory.groups_attribute` that are not entries.
-        if Dn::parse(name).is_some_and(|dn| dn.is_deep()) && session.read(name, &["1.1"]).await?.is_none() {
+        if Dn::parse(name).is_some_and(|dn| dn.has_multiple_rdns()) && session.read(name, &["1.1"]).await?.is_none() {
             return Err(format!("the entry {name} in groups does not exist, or the bind account cannot read it"));
         }
     }
@@ -66,7 +70,7 @@ async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option
         }
         DirectoryResponse::Person { claims, .. } => {
             let listed = |claim: &str| claims.get(claim).and_then(|list| list.as_array()).into_iter().flatten();
-            let mappings = settings.provider().map(|directory| directory.groups).unwrap_or_default();
+            let mappings = settings.as_upstream().map(|directory| directory.groups).unwrap_or_default();
             let mapped = mappings.iter().filter(|(theirs, _)| listed("groups").any(|name| name == theirs));
             let own = listed(ExternalIdentity::OWN_GROUPS).filter_map(|name| name.as_str());
             let groups: BTreeSet<&str> = mapped.map(|(_, ours)| ours.as_str()).chain(own).collect();

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
 use super::DirectoryError;
-use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
+use super::bind_result::{BindOutcome, PASSWORD_POLICY, interpret_bind};
 use crate::config;
 use crate::net::tcp;
 use crate::pki::tls;
@@ -25,12 +25,12 @@ const SIZE_LIMIT_EXCEEDED: u32 = 4;
 /// The result codes for a DN that this server does not have: referral, noSuchObject and invalidDNSyntax.
 const NO_SUCH_ENTRY: [u32; 3] = [10, 32, 34];
 /// The result codes of temporary failures: timeLimitExceeded, busy and unavailable.
-const OVERLOADED: [u32; 3] = [3, 51, 52];
+const TRANSIENT_CODES: [u32; 3] = [3, 51, 52];
 /// The time limit of one search in a recheck. Sign-ins end earlier, after `directory.timeout_ms`.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
-/// The most entries that one search of [`LdapSession::search_any`] returns.
+/// The maximum number of entries that one search of [`LdapSession::search_any`] returns.
 const MAX_BATCH_ENTRIES: usize = 1024;
-/// The most entries that [`LdapSession::sample`] returns.
+/// The maximum number of entries that [`LdapSession::sample`] returns.
 const SAMPLE_ENTRIES: usize = 10;
 
 /// The value in `supportedCapabilities` by which a server says that it is Active Directory (MS-ADTS, section 3.1.1.3.4.3.1).
@@ -55,7 +55,7 @@ pub(super) enum SearchError {
 }
 
 /// LDAP servers that are replicas of one directory.
-pub(super) struct Servers {
+pub(super) struct LdapServers {
     urls: Vec<String>,
     /// The kind of the servers, once one of them has answered.
     kind: OnceCell<ServerKind>,
@@ -84,11 +84,11 @@ impl Drop for ConnectionTask {
     }
 }
 
-impl Servers {
+impl LdapServers {
     pub(super) fn new(
         settings: &config::DirectorySettings,
         password: Zeroizing<String>,
-    ) -> Result<Servers, DirectoryError> {
+    ) -> Result<LdapServers, DirectoryError> {
         let urls = settings.urls.clone();
         // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
         let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
@@ -97,7 +97,14 @@ impl Servers {
             None => tls::for_directory(settings.ca.as_deref())?,
         };
         let own = (settings.bind_dn.clone(), password);
-        Ok(Servers { urls, kind: OnceCell::new(), tls, is_plain: settings.is_plain, bind_credentials: own, timeout })
+        Ok(LdapServers {
+            urls,
+            kind: OnceCell::new(),
+            tls,
+            is_plain: settings.is_plain,
+            bind_credentials: own,
+            timeout,
+        })
     }
 
     /// Asks the servers in turn, until one answers.
@@ -110,8 +117,8 @@ impl Servers {
     ) -> Result<T, String> {
         let mut problems = Vec::new();
         for url in &self.urls {
-            let asked = async { operation(self.open(url).await?).await };
-            match tokio::time::timeout(self.timeout, asked).await {
+            let attempt = async { operation(self.open(url).await?).await };
+            match tokio::time::timeout(self.timeout, attempt).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(problem)) => problems.push(format!("{url}: {problem}")),
                 Err(_) => problems.push(format!("{url}: the request timed out")),
@@ -139,11 +146,11 @@ impl Servers {
         let (name, password) = &self.bind_credentials;
         if !name.is_empty() {
             match session.bind(name, password).await? {
-                BindVerdict::Accepted => {}
+                BindOutcome::Accepted => {}
                 other => return Err(format!("cannot bind as directory.bind_dn: {other}")),
             }
         }
-        session.kind = *self.kind.get_or_try_init(|| session.find_kind()).await?;
+        session.kind = *self.kind.get_or_try_init(|| session.detect_server_kind()).await?;
         Ok(session)
     }
 }
@@ -179,7 +186,7 @@ fn explain_connection(error: &LdapError, url: &str) -> String {
 
 impl LdapSession {
     /// Verifies a password by a bind, and asks for the control that reports whether the password has expired.
-    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<BindVerdict, String> {
+    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<BindOutcome, String> {
         // The server would treat an empty name or password as an anonymous bind, and report success (RFC 4513, section
         // 5.1).
         if name.is_empty() || password.is_empty() {
@@ -187,17 +194,17 @@ impl LdapSession {
         }
         let policy = RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None };
         let result = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
-        verdict(&result)
+        interpret_bind(&result)
     }
 
     /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind
     /// is treated as a generic LDAP server.
-    async fn find_kind(&self) -> Result<ServerKind, String> {
+    async fn detect_server_kind(&self) -> Result<ServerKind, String> {
         let wanted = ["supportedCapabilities", "vendorName"];
         let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
         let found = found.map_err(|e| e.to_string())?.0.into_iter().next().map(SearchEntry::construct);
         let has_value = |attribute: &str, text: &str| {
-            found.iter().flat_map(|entry| values(entry, attribute)).any(|value| value.contains(text))
+            found.iter().flat_map(|entry| attribute_values(entry, attribute)).any(|value| value.contains(text))
         };
         let is_active_directory = has_value(wanted[0], ACTIVE_DIRECTORY);
         let other = if has_value(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Generic };
@@ -236,7 +243,7 @@ impl LdapSession {
             0 | SIZE_LIMIT_EXCEEDED => Err(SearchError::Unreadable(format!(
                 "the search under {base:?} has more than {limit} results, or exceeds the server's size limit"
             ))),
-            code if OVERLOADED.contains(&code) => Err(SearchError::Outage(search_failed(base, &result))),
+            code if TRANSIENT_CODES.contains(&code) => Err(SearchError::Outage(search_failed(base, &result))),
             _ => Err(SearchError::Unreadable(search_failed(base, &result))),
         }
     }
@@ -303,14 +310,14 @@ fn search_failed(base: &str, result: &LdapResult) -> String {
 }
 
 /// The bytes of an attribute's first value.
-pub(super) fn bytes<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a [u8]> {
+pub(super) fn attribute_bytes<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a [u8]> {
     let binary = entry.bin_attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
     let binary = binary.and_then(|(_, values)| values.first()).map(Vec::as_slice);
-    binary.or_else(|| values(entry, attribute).next().map(str::as_bytes)).filter(|bytes| !bytes.is_empty())
+    binary.or_else(|| attribute_values(entry, attribute).next().map(str::as_bytes)).filter(|bytes| !bytes.is_empty())
 }
 
 /// The values of an attribute. Upper and lower case of its name do not matter, since servers may write it in another way than the configuration.
-pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> impl Iterator<Item = &'a str> {
+pub(super) fn attribute_values<'a>(entry: &'a SearchEntry, attribute: &str) -> impl Iterator<Item = &'a str> {
     let named = |(name, _): &(&String, _)| name.eq_ignore_ascii_case(attribute);
     entry.attrs.iter().find(named).into_iter().flat_map(|(_, values)| values.iter().map(String::as_str))
 }

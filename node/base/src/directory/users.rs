@@ -9,9 +9,9 @@ use symbolon_core::login::ExternalIdentity;
 use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_core::time::Wall;
 
+use super::bind_result::BindOutcome;
 use super::hbac::{Hbac, MEMBER_OF};
-use super::server::{LdapSession, ServerKind, bytes, values};
-use super::verdict::BindVerdict;
+use super::server::{LdapSession, ServerKind, attribute_bytes, attribute_values};
 use super::{account_status, groups};
 use crate::config;
 use crate::formats::dn::Dn;
@@ -26,13 +26,13 @@ pub(super) async fn look_up(
     let settings = &with_defaults(settings, session.kind);
     let found = match query {
         DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => {
-            find(&mut session, settings, username).await?
+            find_user(&mut session, settings, username).await?
         }
         DirectoryQuery::Person { subject } => find_by_id(&mut session, settings, subject).await?,
         DirectoryQuery::Principal { principal } => find_principal(&mut session, settings, principal).await?,
     };
-    let Some(person) = found.filter(account_status::is_person) else { return Ok(DirectoryResponse::Nobody) };
-    let subject = subject(&person, &settings.id)?;
+    let Some(person) = found.filter(account_status::is_user_account) else { return Ok(DirectoryResponse::Nobody) };
+    let subject = permanent_id(&person, &settings.id)?;
     let is_inactive = account_status::is_inactive(&person, now);
     // Revoking a locked account's access must not depend on reading its groups.
     if is_inactive && matches!(query, DirectoryQuery::Person { .. }) {
@@ -45,23 +45,23 @@ pub(super) async fn look_up(
     let verdict = match query {
         DirectoryQuery::Password { password, .. } => session.bind(&person.dn, password).await?,
         DirectoryQuery::Named { .. } | DirectoryQuery::Person { .. } | DirectoryQuery::Principal { .. } => {
-            BindVerdict::Accepted
+            BindOutcome::Accepted
         }
     };
     match (verdict, query) {
-        (BindVerdict::Refused, _) => {
+        (BindOutcome::Refused, _) => {
             tracing::debug!(person = person.dn, "the directory rejected a password");
             Ok(DirectoryResponse::Nobody)
         }
-        (BindVerdict::Inactive, _) => denied(ExternalIdentity::HAS_ENDED),
+        (BindOutcome::Inactive, _) => denied(ExternalIdentity::HAS_ENDED),
         _ if is_inactive => denied(ExternalIdentity::HAS_ENDED),
-        (BindVerdict::MustChange, _) => denied(ExternalIdentity::MUST_CHANGE),
-        (BindVerdict::Accepted, DirectoryQuery::Password { .. })
+        (BindOutcome::MustChange, _) => denied(ExternalIdentity::MUST_CHANGE),
+        (BindOutcome::Accepted, DirectoryQuery::Password { .. })
             if account_status::has_expired_password(&person, now) =>
         {
             denied(ExternalIdentity::MUST_CHANGE)
         }
-        (BindVerdict::Accepted, _) => with_claims(claims(&person, settings, &groups)),
+        (BindOutcome::Accepted, _) => with_claims(user_claims(&person, settings, &groups)),
     }
 }
 
@@ -81,22 +81,22 @@ pub(super) fn with_defaults(settings: &config::DirectorySettings, kind: ServerKi
     settings
 }
 
-async fn find(
+async fn find_user(
     session: &mut LdapSession,
     settings: &config::DirectorySettings,
     username: &str,
 ) -> Result<Option<SearchEntry>, String> {
     let username = username.trim();
     let names = |attribute: &String| (attribute.clone(), ldap_escape(username).into_owned());
-    let filter = filter(settings, settings.login.iter().map(names));
+    let filter = user_filter(settings, settings.login.iter().map(names));
     let Some(mut found) = session.search(&settings.people, &filter, &user_attributes(settings), 1).await? else {
         tracing::warn!(username, "sign-in rejected: the username matches more than one directory entry");
         return Ok(None);
     };
-    // Directories find people by many spellings of a name. Only upper and lower case may differ here, since wrong passwords are counted for such
-    // spellings together.
+    // Directories match many spellings of a name. Only case may differ here, since failed attempts are counted
+    // together for such spellings.
     let has_username = |person: &SearchEntry| {
-        let mut names = settings.login.iter().flat_map(|attribute| values(person, attribute));
+        let mut names = settings.login.iter().flat_map(|attribute| attribute_values(person, attribute));
         names.any(|name| name.to_lowercase() == username.to_lowercase())
     };
     Ok(found.pop().filter(has_username))
@@ -116,9 +116,11 @@ async fn find_principal(
     };
     let terms = [principal, name].map(|value| (attribute.to_owned(), ldap_escape(value).into_owned()));
     let attributes = [user_attributes(settings), vec![attribute]].concat();
-    let found = session.search(&settings.people, &filter(settings, terms.into_iter()), &attributes, 16).await?;
+    let found = session.search(&settings.people, &user_filter(settings, terms.into_iter()), &attributes, 16).await?;
     let mut found = found.unwrap_or_default();
-    found.retain(|entry| values(entry, attribute).any(|value| is_principal(session.kind, entry, value, principal)));
+    found.retain(|entry| {
+        attribute_values(entry, attribute).any(|value| is_principal(session.kind, entry, value, principal))
+    });
     if found.len() > 1 {
         tracing::warn!(principal, "sign-in rejected: the principal matches more than one directory entry");
         return Ok(None);
@@ -135,11 +137,11 @@ fn is_principal(kind: ServerKind, entry: &SearchEntry, value: &str, principal: &
     }
     // A global catalog also has the users of other domains, whose account names may be the same.
     let domain = Dn::parse(&format!("dc={}", realm.replace('.', ",dc=")));
-    domain.is_some_and(|domain| Some(domain) == Dn::parse(groups::domain(&entry.dn)))
+    domain.is_some_and(|domain| Some(domain) == Dn::parse(groups::domain_part(&entry.dn)))
         && [principal, name].iter().any(|wanted| wanted.to_lowercase() == value.to_lowercase())
 }
 
-/// Finds a person by their permanent identifier in the directory.
+/// Finds a user by their permanent identifier in the directory.
 async fn find_by_id(
     session: &mut LdapSession,
     settings: &config::DirectorySettings,
@@ -148,7 +150,7 @@ async fn find_by_id(
     let filter = format!("(&{}(|{}))", settings.filter, id_terms(settings, known));
     let found = session.search(&settings.people, &filter, &user_attributes(settings), 1).await?;
     let found = found.and_then(|mut found| found.pop());
-    Ok(found.filter(|person| subject(person, &settings.id).is_ok_and(|subject| subject == known)))
+    Ok(found.filter(|person| permanent_id(person, &settings.id).is_ok_and(|subject| subject == known)))
 }
 
 /// The filters, one of which matches the entry with this permanent identifier.
@@ -169,8 +171,8 @@ pub(super) fn user_attributes(settings: &config::DirectorySettings) -> Vec<&str>
     all.chain(account_status::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
 }
 
-/// A filter for people who may sign in, and who have one of these attributes with this value. The values are escaped already.
-fn filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (String, String)>) -> String {
+/// A filter for users who may sign in and have one of these attribute values. The values must already be escaped.
+fn user_filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (String, String)>) -> String {
     let mut filter = format!("(&{}(|", settings.filter);
     for (attribute, value) in any {
         write!(filter, "({attribute}={value})").expect("memory");
@@ -178,29 +180,32 @@ fn filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (Strin
     filter + "))"
 }
 
-/// The permanent identifier of a person in the directory: text as it is, and anything else in hexadecimal digits.
-pub(super) fn subject(person: &SearchEntry, attribute: &str) -> Result<String, String> {
+/// The permanent identifier of a user in the directory: text is unchanged, and binary data is hex-encoded.
+pub(super) fn permanent_id(person: &SearchEntry, attribute: &str) -> Result<String, String> {
     let missing = || format!("the entry {:?} has no readable {attribute} attribute; check directory.id", person.dn);
     let is_text = |text: &&str| !text.is_empty() && !text.chars().any(char::is_control);
-    if let Some(text) = values(person, attribute).next().filter(is_text) {
+    if let Some(text) = attribute_values(person, attribute).next().filter(is_text) {
         return Ok(text.to_owned());
     }
     let mut text = String::new();
-    for byte in bytes(person, attribute).ok_or_else(missing)? {
+    for byte in attribute_bytes(person, attribute).ok_or_else(missing)? {
         write!(text, "{byte:02x}").expect("memory");
     }
     Ok(text)
 }
 
-/// The person's attributes as the claims of an OpenID provider. If no attribute gives `preferred_username`, it is the login name.
-pub(super) fn claims(
+/// The user's attributes as the claims of an OpenID provider. If no attribute provides `preferred_username`, it is
+/// the login name.
+pub(super) fn user_claims(
     person: &SearchEntry,
     settings: &config::DirectorySettings,
-    groups: &groups::Groups,
+    groups: &groups::MappedGroups,
 ) -> Map<String, Value> {
-    let one = |(claim, attribute): &(String, String)| Some((claim.clone(), json!(values(person, attribute).next()?)));
+    let one = |(claim, attribute): &(String, String)| {
+        Some((claim.clone(), json!(attribute_values(person, attribute).next()?)))
+    };
     let mut claims: Map<String, Value> = settings.claims.iter().filter_map(one).collect();
-    if let Some(login) = settings.login.first().and_then(|login| values(person, login).next()) {
+    if let Some(login) = settings.login.first().and_then(|login| attribute_values(person, login).next()) {
         claims.entry("preferred_username").or_insert_with(|| json!(login));
     }
     claims.insert("email_verified".to_owned(), json!(true));

@@ -24,32 +24,32 @@ pub enum DateError {
 }
 
 /// Converts a timestamp. Later times than the calendar supports become its last moment, in the year 9999.
-pub fn utc(at: Wall) -> OffsetDateTime {
+pub fn to_utc(at: Wall) -> OffsetDateTime {
     let time = i64::try_from(at.seconds()).ok().and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
     time.unwrap_or(PrimitiveDateTime::MAX.assume_utc())
 }
 
 /// Such as `2026-11-06`.
 pub fn iso_date(at: Wall) -> String {
-    let (year, month, day) = utc(at).to_calendar_date();
+    let (year, month, day) = to_utc(at).to_calendar_date();
     format!("{year:04}-{:02}-{day:02}", u8::from(month))
 }
 
 /// Such as `08:49:37`.
 pub fn time_of_day(at: Wall) -> String {
-    let (hour, minute, second) = utc(at).to_hms();
+    let (hour, minute, second) = to_utc(at).to_hms();
     format!("{hour:02}:{minute:02}:{second:02}")
 }
 
 /// Such as `08:49`.
 pub fn hour_and_minute(at: Wall) -> String {
-    let time = utc(at);
+    let time = to_utc(at);
     format!("{:02}:{:02}", time.hour(), time.minute())
 }
 
 /// Such as `Fri, 06 Nov 2026 08:49:37 GMT`. This format also appears in `--json` output, so it must not change.
 pub fn date_time(at: Wall) -> String {
-    let time = utc(at);
+    let time = to_utc(at);
     let (weekday, month) = (time.weekday().to_string(), time.month().to_string());
     format!("{weekday:.3}, {:02} {month:.3} {:04} {} GMT", time.day(), time.year(), time_of_day(at))
 }
@@ -85,13 +85,13 @@ impl Default for Zone {
 
 impl Zone {
     /// Looks up an IANA name such as `Europe/Berlin`. `None` if this build does not know it.
-    pub fn named(name: &str) -> Option<Zone> {
+    pub fn from_name(name: &str) -> Option<Zone> {
         let zone = (name.len() <= MAX_ZONE_NAME_BYTES).then(|| TimeZoneDatabase::bundled().get(name).ok())??;
         (!zone.is_unknown()).then_some(Zone(zone))
     }
 
     /// A zone that is always this many minutes ahead of UTC. `None` if no place has such an offset.
-    pub fn fixed(minutes: i32) -> Option<Zone> {
+    pub fn fixed_offset(minutes: i32) -> Option<Zone> {
         let offset = OFFSETS_MIN.contains(&minutes).then(|| Offset::from_seconds(minutes * 60).ok())??;
         Some(Zone(TimeZone::fixed(offset)))
     }
@@ -113,13 +113,13 @@ impl Zone {
     }
 
     /// Shifts a timestamp so that formatting it as UTC gives the local date and time.
-    pub fn local(&self, at: Wall) -> Wall {
+    pub fn to_local(&self, at: Wall) -> Wall {
         Wall(at.0.saturating_add_signed(self.offset_s(at) * 1000))
     }
 
     /// Whether the local time of this timestamp occurs twice, because clocks were set back.
-    pub fn is_repeated(&self, at: Wall) -> bool {
-        self.0.to_ambiguous_timestamp(self.0.to_datetime(timestamp(at))).is_ambiguous()
+    pub fn is_ambiguous_time(&self, at: Wall) -> bool {
+        self.0.to_ambiguous_timestamp(self.0.to_datetime(to_timestamp(at))).is_ambiguous()
     }
 
     /// The first and last millisecond of a local day such as `2026-12-17`, in Unix time. The day lasts 23 to 25 hours,
@@ -142,15 +142,15 @@ impl Zone {
 
     /// Formats a time as [`Zone::parse_local`] reads it.
     pub fn format_local(&self, at: Wall) -> String {
-        format!("{}T{}", iso_date(self.local(at)), hour_and_minute(self.local(at)))
+        format!("{}T{}", iso_date(self.to_local(at)), hour_and_minute(self.to_local(at)))
     }
 
     fn offset_s(&self, at: Wall) -> i64 {
-        self.0.to_offset(timestamp(at)).seconds().into()
+        self.0.to_offset(to_timestamp(at)).seconds().into()
     }
 }
 
-fn timestamp(at: Wall) -> Timestamp {
+fn to_timestamp(at: Wall) -> Timestamp {
     let seconds = i64::try_from(at.seconds()).ok();
     seconds.and_then(|seconds| Timestamp::from_second(seconds).ok()).unwrap_or(Timestamp::MAX)
 }
@@ -204,10 +204,10 @@ mod tests {
             ("Asia/Calcutta", "2026-06-30T18:29:59Z", "2026-06-30 23:59:59", "UTC+5:30", false),
             ("UTC", "2026-10-25T00:30:00Z", "2026-10-25 00:30:00", "UTC", false),
         ] {
-            let (zone, at) = (Zone::named(zone).unwrap(), at(utc));
-            let shown = format!("{} {}", iso_date(zone.local(at)), time_of_day(zone.local(at)));
+            let (zone, at) = (Zone::from_name(zone).unwrap(), at(utc));
+            let shown = format!("{} {}", iso_date(zone.to_local(at)), time_of_day(zone.to_local(at)));
             assert_eq!(
-                (&*shown, &*zone.offset_name(at), zone.is_repeated(at)),
+                (&*shown, &*zone.offset_name(at), zone.is_ambiguous_time(at)),
                 (local, offset, is_repeated),
                 "{utc}"
             );
@@ -228,26 +228,28 @@ mod tests {
         ] {
             let start_ms = at(start).0 as i64;
             let expected = start_ms..=start_ms + minutes * 60_000 - 1;
-            assert_eq!(Zone::named(zone).unwrap().day_ms(date), Ok(expected), "{zone} {date}");
+            assert_eq!(Zone::from_name(zone).unwrap().day_ms(date), Ok(expected), "{zone} {date}");
         }
     }
 
     #[test]
     fn the_ends_of_the_calendar_are_valid_in_every_zone() {
-        for zone in [Zone::fixed(-720), Zone::fixed(840), Zone::named("Europe/Berlin")].map(Option::unwrap) {
+        for zone in
+            [Zone::fixed_offset(-720), Zone::fixed_offset(840), Zone::from_name("Europe/Berlin")].map(Option::unwrap)
+        {
             assert!(*zone.day_ms("0000-01-01").unwrap().end() < 0);
             assert!(*zone.day_ms("9999-12-31").unwrap().end() > at("9999-01-01T00:00:00Z").0 as i64);
-            assert_eq!(iso_date(zone.local(Wall(u64::MAX))), "9999-12-31");
+            assert_eq!(iso_date(zone.to_local(Wall(u64::MAX))), "9999-12-31");
         }
     }
 
     #[test]
     fn unknown_names_and_unused_offsets_are_rejected() {
         for name in ["", "Mars/Olympus_Mons", "Etc/Unknown", "../etc/localtime", "+01:00", &"a".repeat(65)] {
-            assert_eq!(Zone::named(name), None, "{name}");
+            assert_eq!(Zone::from_name(name), None, "{name}");
         }
         for minutes in [-721, 841, i32::MAX] {
-            assert_eq!(Zone::fixed(minutes), None, "{minutes}");
+            assert_eq!(Zone::fixed_offset(minutes), None, "{minutes}");
         }
     }
 

@@ -48,7 +48,7 @@ impl Dn {
     }
 
     /// Whether the DN has several RDNs. A text such as `a = b` is a DN with only one.
-    pub fn is_deep(&self) -> bool {
+    pub fn has_multiple_rdns(&self) -> bool {
         self.0.len() > 1
     }
 }

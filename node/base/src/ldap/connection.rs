@@ -15,8 +15,8 @@ use tokio_rustls::TlsAcceptor;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::request::{self, Operation, Request};
-use super::response::{Output, ResultExtra};
-use super::{Service, TlsMode, tag};
+use super::response::{ResponseBuffer, ResultExtra};
+use super::{LdapService, TlsMode, tag};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::net::connection_limits::ConnectionSlot;
 use crate::net::dial::Stream;
@@ -28,17 +28,18 @@ use crate::runtime::shutdown::StopSignal;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_BYTES: usize = 2048;
 
-const SHUTTING_DOWN: LdapResult = ResultCode::Unavailable.with("this node is shutting down");
+const SHUTTING_DOWN: LdapResult = ResultCode::Unavailable.with_message("this node is shutting down");
 const TOO_MANY_BINDS: LdapResult =
-    ResultCode::Busy.with("too many binds are pending: try again later, or use an app password");
-const NEEDS_TLS: LdapResult = ResultCode::ConfidentialityRequired.with("a bind requires TLS: use StartTLS or LDAPS");
+    ResultCode::Busy.with_message("too many binds are pending: try again later, or use an app password");
+const NEEDS_TLS: LdapResult =
+    ResultCode::ConfidentialityRequired.with_message("a bind requires TLS: use StartTLS or LDAPS");
 
 pub(super) struct Connection {
-    pub(super) service: Arc<Service>,
+    pub(super) service: Arc<LdapService>,
     pub(super) stream: Box<dyn Stream>,
     /// Received bytes that follow the current request.
     pub(super) input: Zeroizing<Vec<u8>>,
-    pub(super) output: Output,
+    pub(super) output: ResponseBuffer,
     /// `None` while the connection is anonymous.
     pub(super) binding: Option<Arc<Binding>>,
     caller: SocketAddr,
@@ -47,7 +48,7 @@ pub(super) struct Connection {
 }
 
 /// What follows a request.
-enum Next {
+enum NextAction {
     Request,
     Handshake,
     Close,
@@ -56,7 +57,7 @@ enum Next {
 impl Connection {
     /// Serves a connection until it ends, the node stops, or a new client needs its slot.
     pub(super) async fn serve(
-        service: Arc<Service>,
+        service: Arc<LdapService>,
         (mut stream, peer): (Box<dyn Stream>, SocketAddr),
         mode: TlsMode,
         mut slot: ConnectionSlot,
@@ -65,7 +66,7 @@ impl Connection {
         let found = tokio::select! {
             biased;
             found = timeout(HANDSHAKE_TIMEOUT, service.backend.callers.read_client_address(&mut stream, peer)) => found,
-            () = slot.evicted() => return,
+            () = slot.wait_for_eviction() => return,
         };
         let Ok(Ok(caller)) = found else {
             return tracing::warn!(%peer, "a load balancer did not send a valid PROXY header to the LDAP port");
@@ -79,7 +80,7 @@ impl Connection {
         let outcome = tokio::select! {
             biased;
             outcome = connection.run(&slot, &stop) => outcome,
-            () = slot.evicted() => Ok(()),
+            () = slot.wait_for_eviction() => Ok(()),
         };
         if let Err(problem) = outcome {
             tracing::debug!(%caller, %problem, "LDAP connection closed with an error");
@@ -90,16 +91,16 @@ impl Connection {
         if self.forces_failover() {
             return Err(io::Error::other(LdapResult::UNAVAILABLE.message));
         }
-        let mut next = if self.mode == TlsMode::Implicit { Next::Handshake } else { Next::Request };
+        let mut next = if self.mode == TlsMode::Implicit { NextAction::Handshake } else { NextAction::Request };
         loop {
             match next {
-                Next::Request => {}
-                Next::Handshake => {
+                NextAction::Request => {}
+                NextAction::Handshake => {
                     let acceptor = TlsAcceptor::from(self.service.tls.clone().ok_or(io::ErrorKind::Unsupported)?);
                     self.stream = Box::new(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(self.stream)).await??);
                     (self.is_secure, self.binding) = (true, None);
                 }
-                Next::Close => return self.stream.shutdown().await,
+                NextAction::Close => return self.stream.shutdown().await,
             }
             let idle_timeout = self.service.settings.idle_timeout;
             let received = tokio::select! {
@@ -113,11 +114,11 @@ impl Connection {
                 Err(reason) => Err(*reason),
             };
             next = match request {
-                Ok(Some(request)) => self.handle(request).await?,
-                Ok(None) => Next::Close,
+                Ok(Some(request)) => self.handle_request(request).await?,
+                Ok(None) => NextAction::Close,
                 Err(reason) => {
-                    self.output.disconnection(reason);
-                    Next::Close
+                    self.output.write_disconnection(reason);
+                    NextAction::Close
                 }
             };
             self.flush().await?;
@@ -157,15 +158,15 @@ impl Connection {
         self.stream.flush().await
     }
 
-    async fn handle(&mut self, Request { id, tag, operation }: Request<'_>) -> io::Result<Next> {
+    async fn handle_request(&mut self, Request { id, tag, operation }: Request<'_>) -> io::Result<NextAction> {
         // Any bind, however it fails, ends the previous identity (RFC 4513, section 4).
         if trigger(Mutant::LdapFailedBindKeepsIdentity, tag == tag::BIND) {
             self.binding = None;
         }
-        let mut next = Next::Request;
+        let mut next = NextAction::Request;
         let (result, extra) = match operation {
             Err(refusal) => (refusal, ResultExtra::None),
-            Ok(Operation::Unbind) => return Ok(Next::Close),
+            Ok(Operation::Unbind) => return Ok(NextAction::Close),
             // The operation has ended already.
             Ok(Operation::Abandon(_)) => return Ok(next),
             Ok(Operation::Bind { name, password }) => {
@@ -185,24 +186,24 @@ impl Connection {
             Ok(Operation::StartTls) => {
                 let result = self.check_start_tls();
                 if result == LdapResult::SUCCESS {
-                    next = Next::Handshake;
+                    next = NextAction::Handshake;
                 }
                 (result, ResultExtra::Name(START_TLS))
             }
         };
         if let Some((response, operation)) = tag::response_to(tag) {
             let labels = [("operation", operation), ("result", result.code.name())];
-            self.service.backend.meters.count("symbolon_ldap_requests_total", labels).increment(1);
-            self.output.result(id, response, result, &extra);
+            self.service.backend.meters.labeled_counter("symbolon_ldap_requests_total", labels).increment(1);
+            self.output.write_result(id, response, result, &extra);
         }
         if result == TOO_MANY_BINDS || result == LdapResult::UNAVAILABLE && self.forces_failover() {
-            next = Next::Close;
+            next = NextAction::Close;
         }
         Ok(next)
     }
 
     async fn bind(&mut self, name: &str, password: &[u8]) -> Result<(), LdapResult> {
-        let Service { backend, settings, .. } = &*self.service;
+        let LdapService { backend, settings, .. } = &*self.service;
         self.service.check_available()?;
         // An anonymous bind grants nothing. Clients send it before they read the root DSE, and as a health check.
         if name.is_empty() && password.is_empty() {
@@ -211,7 +212,8 @@ impl Connection {
         if !self.is_secure && !settings.allow_plain {
             return Err(NEEDS_TLS);
         }
-        let dn = Dn::parse(name).ok_or(ResultCode::InvalidDnSyntax.with("the bind DN is invalid or too long"))?;
+        let dn =
+            Dn::parse(name).ok_or(ResultCode::InvalidDnSyntax.with_message("the bind DN is invalid or too long"))?;
         let password = str::from_utf8(password).ok().filter(|password| password.len() <= MAX_PASSWORD_BYTES);
         let password = Zeroizing::new(password.ok_or(LdapResult::INVALID_CREDENTIALS)?.to_owned());
         let bind = Bind { dn, password };
@@ -230,7 +232,7 @@ impl Connection {
     }
 
     pub(super) fn root_options(&self) -> RootOptions {
-        let Service { settings, tls, .. } = &*self.service;
+        let LdapService { settings, tls, .. } = &*self.service;
         RootOptions {
             has_start_tls: self.mode == TlsMode::StartTls && tls.is_some(),
             publishes_base_dns: settings.publish_base_dns,
@@ -247,12 +249,12 @@ impl Connection {
 
     fn check_start_tls(&self) -> LdapResult {
         if self.service.tls.is_none() {
-            ResultCode::ProtocolError.with("this node has no TLS certificate")
+            ResultCode::ProtocolError.with_message("this node has no TLS certificate")
         } else if self.is_secure {
-            ResultCode::OperationsError.with("the connection already uses TLS")
+            ResultCode::OperationsError.with_message("the connection already uses TLS")
         } else if !self.input.is_empty() {
             // An attacker could have appended them, and they would pass for encrypted requests.
-            ResultCode::OperationsError.with("further requests were sent before the StartTLS response")
+            ResultCode::OperationsError.with_message("further requests were sent before the StartTLS response")
         } else {
             LdapResult::SUCCESS
         }

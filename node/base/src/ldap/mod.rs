@@ -24,7 +24,7 @@ use crate::net::server::{ACCEPT_PAUSE, DRAIN_TIMEOUT, Listen, ListenError, liste
 use crate::pki::tls::{self, ServerTls};
 use crate::ports::{BlockingPool, BoxFuture, Clock};
 use crate::runtime::handle::Handle;
-use crate::runtime::shutdown::{StopGuard, stopped};
+use crate::runtime::shutdown::{StopGuard, wait_for_stop};
 use crate::runtime::task;
 use crate::telemetry::Metrics;
 
@@ -59,13 +59,13 @@ pub enum TlsMode {
     StartTls,
 }
 
-type Port = Box<dyn FnOnce(Arc<Service>, watch::Receiver<bool>) -> BoxFuture<()> + Send + Sync>;
+type ListenerTask = Box<dyn FnOnce(Arc<LdapService>, watch::Receiver<bool>) -> BoxFuture<()> + Send + Sync>;
 
 /// An LDAP server whose sockets are open. By default it has none.
 #[derive(Default)]
 pub struct LdapServer {
     settings: LdapSettings,
-    ports: Vec<Port>,
+    ports: Vec<ListenerTask>,
 }
 
 impl LdapServer {
@@ -92,7 +92,7 @@ impl LdapServer {
     /// Adds a port.
     #[must_use]
     pub fn with_port(mut self, listener: impl Listen, mode: TlsMode) -> LdapServer {
-        self.ports.push(Box::new(move |service, stop| Box::pin(accept(listener, mode, service, stop))));
+        self.ports.push(Box::new(move |service, stop| Box::pin(accept_connections(listener, mode, service, stop))));
         self
     }
 
@@ -102,7 +102,7 @@ impl LdapServer {
         let tls = backend.tls.clone().filter(|_| !ports.is_empty());
         let tls = tls.map(|node| tls::for_ldap(node, settings.allow_tls12));
         let password_binds = Semaphore::new(settings.connections - settings.connections / RESERVED_SHARE);
-        let service = Arc::new(Service {
+        let service = Arc::new(LdapService {
             backend,
             settings,
             tls,
@@ -120,7 +120,7 @@ impl LdapServer {
 }
 
 /// What all connections share.
-struct Service {
+struct LdapService {
     backend: Backend,
     settings: LdapSettings,
     /// `None` if the node has no certificate.
@@ -132,7 +132,7 @@ struct Service {
     indexing: Mutex<()>,
 }
 
-impl Service {
+impl LdapService {
     /// The current view, unless the node's database has failed.
     fn view(&self) -> Result<Arc<View>, LdapResult> {
         let handle = &self.backend.handle;
@@ -161,7 +161,12 @@ impl Service {
     }
 }
 
-async fn accept(listener: impl Listen, mode: TlsMode, service: Arc<Service>, mut stop: watch::Receiver<bool>) {
+async fn accept_connections(
+    listener: impl Listen,
+    mode: TlsMode,
+    service: Arc<LdapService>,
+    mut stop: watch::Receiver<bool>,
+) {
     let (limits, connections) = (ConnectionLimits::new(service.settings.connections), StopGuard::new());
     let accepting = async {
         loop {
@@ -184,7 +189,7 @@ async fn accept(listener: impl Listen, mode: TlsMode, service: Arc<Service>, mut
     };
     tokio::select! {
         biased;
-        () = stopped(&mut stop) => {}
+        () = wait_for_stop(&mut stop) => {}
         () = accepting => {}
     }
     drop((listener, connections));

@@ -5,7 +5,7 @@ use symbolon_core::apps::ldap::{LdapResult, PAGED_RESULTS, SearchEntry};
 use super::tag;
 
 /// The OID of the notice of disconnection (RFC 4511, section 4.4.1).
-const DISCONNECTION: &str = "1.3.6.1.4.1.1466.20036";
+const DISCONNECTION_OID: &str = "1.3.6.1.4.1.1466.20036";
 
 /// What a response has besides its result.
 pub(super) enum ResultExtra {
@@ -20,90 +20,93 @@ pub(super) enum ResultExtra {
 
 /// Bytes that are waiting to be sent.
 #[derive(Default)]
-pub(super) struct Output(pub Vec<u8>);
+pub(super) struct ResponseBuffer(pub Vec<u8>);
 
-impl Output {
+impl ResponseBuffer {
     /// The final response of an operation.
-    pub(super) fn result(&mut self, id: u32, tag: u8, result: LdapResult, extra: &ResultExtra) {
-        self.nested(tag::SEQUENCE, |message| {
-            message.number(id);
-            message.nested(tag, |fields| {
-                fields.element(tag::ENUMERATED, &[result.code as u8]);
-                fields.string("");
-                fields.string(result.message);
+    pub(super) fn write_result(&mut self, id: u32, tag: u8, result: LdapResult, extra: &ResultExtra) {
+        self.write_nested(tag::SEQUENCE, |message| {
+            message.write_integer(id);
+            message.write_nested(tag, |fields| {
+                fields.write_element(tag::ENUMERATED, &[result.code as u8]);
+                fields.write_string("");
+                fields.write_string(result.message);
                 match extra {
-                    ResultExtra::Name(oid) => fields.element(tag::context(10), oid.as_bytes()),
-                    ResultExtra::Value(value) => fields.element(tag::context(11), value.as_bytes()),
+                    ResultExtra::Name(oid) => fields.write_element(tag::context_tag(10), oid.as_bytes()),
+                    ResultExtra::Value(value) => fields.write_element(tag::context_tag(11), value.as_bytes()),
                     ResultExtra::None | ResultExtra::Cookie(_) => {}
                 }
             });
             if let ResultExtra::Cookie(cookie) = extra {
-                message.nested(tag::CONTROLS, |controls| controls.page_control(cookie));
+                message.write_nested(tag::CONTROLS, |controls| controls.page_control(cookie));
             }
         });
     }
 
     /// The notice that the server is about to close the connection.
-    pub(super) fn disconnection(&mut self, reason: LdapResult) {
-        self.result(0, tag::EXTENDED_RESPONSE, reason, &ResultExtra::Name(DISCONNECTION));
+    pub(super) fn write_disconnection(&mut self, reason: LdapResult) {
+        self.write_result(0, tag::EXTENDED_RESPONSE, reason, &ResultExtra::Name(DISCONNECTION_OID));
     }
 
     fn page_control(&mut self, cookie: &[u8]) {
-        self.nested(tag::SEQUENCE, |control| {
-            control.string(PAGED_RESULTS);
-            control.nested(tag::STRING, |value| {
-                value.nested(tag::SEQUENCE, |fields| {
+        self.write_nested(tag::SEQUENCE, |control| {
+            control.write_string(PAGED_RESULTS);
+            control.write_nested(tag::STRING, |value| {
+                value.write_nested(tag::SEQUENCE, |fields| {
                     // The total number of entries is unknown.
-                    fields.number(0);
-                    fields.element(tag::STRING, cookie);
+                    fields.write_integer(0);
+                    fields.write_element(tag::STRING, cookie);
                 });
             });
         });
     }
 
     /// Writes an entry up to its first attribute. Returns the size of each attribute's values, for
-    /// [`Output::begin_attribute`].
+    /// [`ResponseBuffer::begin_attribute`].
     pub(super) fn begin_entry(&mut self, id: u32, entry: &SearchEntry) -> Vec<usize> {
         let attributes = || entry.attributes.iter();
         let sizes: Vec<usize> =
-            attributes().map(|(_, values)| values.iter().map(|value| size(value.len())).sum()).collect();
-        let list = attributes().zip(&sizes).map(|((name, _), values)| size(size(name.len()) + size(*values))).sum();
-        let fields = size(entry.dn.len()) + size(list);
-        self.header(tag::SEQUENCE, size(number_len(id)) + size(fields));
-        self.number(id);
-        self.header(tag::SEARCH_ENTRY, fields);
-        self.string(&entry.dn);
-        self.header(tag::SEQUENCE, list);
+            attributes().map(|(_, values)| values.iter().map(|value| encoded_size(value.len())).sum()).collect();
+        let list = attributes()
+            .zip(&sizes)
+            .map(|((name, _), values)| encoded_size(encoded_size(name.len()) + encoded_size(*values)))
+            .sum();
+        let fields = encoded_size(entry.dn.len()) + encoded_size(list);
+        self.write_header(tag::SEQUENCE, encoded_size(number_len(id)) + encoded_size(fields));
+        self.write_integer(id);
+        self.write_header(tag::SEARCH_ENTRY, fields);
+        self.write_string(&entry.dn);
+        self.write_header(tag::SEQUENCE, list);
         sizes
     }
 
-    /// Writes an attribute up to its first value. Each value is an [`Output::string`].
+    /// Writes an attribute up to its first value. Each value is an [`ResponseBuffer::write_string`].
     pub(super) fn begin_attribute(&mut self, name: &str, values_size: usize) {
-        self.header(tag::SEQUENCE, size(name.len()) + size(values_size));
-        self.string(name);
-        self.header(tag::SET, values_size);
+        self.write_header(tag::SEQUENCE, encoded_size(name.len()) + encoded_size(values_size));
+        self.write_string(name);
+        self.write_header(tag::SET, values_size);
     }
 
-    pub(super) fn string(&mut self, text: &str) {
-        self.element(tag::STRING, text.as_bytes());
+    pub(super) fn write_string(&mut self, text: &str) {
+        self.write_element(tag::STRING, text.as_bytes());
     }
 
-    fn number(&mut self, number: u32) {
-        self.element(tag::INTEGER, &u64::from(number).to_be_bytes()[8 - number_len(number)..]);
+    fn write_integer(&mut self, number: u32) {
+        self.write_element(tag::INTEGER, &u64::from(number).to_be_bytes()[8 - number_len(number)..]);
     }
 
-    fn nested(&mut self, tag: u8, write: impl FnOnce(&mut Output)) {
-        let mut contents = Output(Vec::with_capacity(64));
+    fn write_nested(&mut self, tag: u8, write: impl FnOnce(&mut ResponseBuffer)) {
+        let mut contents = ResponseBuffer(Vec::with_capacity(64));
         write(&mut contents);
-        self.element(tag, &contents.0);
+        self.write_element(tag, &contents.0);
     }
 
-    fn element(&mut self, tag: u8, contents: &[u8]) {
-        self.header(tag, contents.len());
+    fn write_element(&mut self, tag: u8, contents: &[u8]) {
+        self.write_header(tag, contents.len());
         self.0.extend_from_slice(contents);
     }
 
-    fn header(&mut self, tag: u8, len: usize) {
+    fn write_header(&mut self, tag: u8, len: usize) {
         let digits = long_form_len(len);
         self.0.extend([tag, if digits == 0 { len as u8 } else { 0x80 | digits as u8 }]);
         self.0.extend_from_slice(&(len as u64).to_be_bytes()[8 - digits..]);
@@ -111,7 +114,7 @@ impl Output {
 }
 
 /// The size of an element with contents of this length.
-fn size(len: usize) -> usize {
+fn encoded_size(len: usize) -> usize {
     2 + long_form_len(len) + len
 }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use symbolon_core::apps::ldap::{LdapResult, ResultCode, Search, SearchEntry, SearchRequest, Step, Tree};
+use symbolon_core::apps::ldap::{LdapResult, ResultCode, Search, SearchEntry, SearchRequest, SearchStep, Tree};
 use symbolon_core::config::MAX_LDAP_MESSAGE_BYTES;
 
 use super::connection::Connection;
@@ -41,9 +41,9 @@ impl Connection {
         let mut steps = 0_u64;
         loop {
             match search.step() {
-                Step::Continue => {}
-                Step::Entry(entry) => self.send_entry(id, &entry).await?,
-                Step::Done(result, cookie) => return done(result, cookie),
+                SearchStep::Continue => {}
+                SearchStep::Entry(entry) => self.send_entry(id, &entry).await?,
+                SearchStep::Done(result, cookie) => return done(result, cookie),
             }
             steps += 1;
             if steps.is_multiple_of(STEPS_PER_TURN) {
@@ -53,7 +53,7 @@ impl Connection {
                 }
                 let elapsed = service.backend.clock.now().tick.since(began.tick);
                 if time_limit_s > 0 && elapsed.as_secs() >= u64::from(time_limit_s) {
-                    return done(ResultCode::TimeLimitExceeded.with(""), Vec::new());
+                    return done(ResultCode::TimeLimitExceeded.with_message(""), Vec::new());
                 }
             }
         }
@@ -64,7 +64,7 @@ impl Connection {
         for ((name, values), size) in entry.attributes.iter().zip(sizes) {
             self.output.begin_attribute(name, size);
             for value in values.iter() {
-                self.output.string(&value);
+                self.output.write_string(&value);
                 self.flush_if_full().await?;
             }
         }

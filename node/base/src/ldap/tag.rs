@@ -8,7 +8,7 @@ pub const SEQUENCE: u8 = 0x30;
 pub const SET: u8 = 0x31;
 pub const CONTROLS: u8 = 0xa0;
 /// The password of a simple bind.
-pub const SIMPLE: u8 = context(0);
+pub const SIMPLE: u8 = context_tag(0);
 
 pub const BIND: u8 = 0x60;
 pub const UNBIND: u8 = 0x42;
@@ -25,7 +25,7 @@ pub const SEARCH_ENTRY: u8 = 0x64;
 pub const EXTENDED_RESPONSE: u8 = 0x78;
 
 /// The tag of a primitive, context-specific element.
-pub const fn context(number: u8) -> u8 {
+pub const fn context_tag(number: u8) -> u8 {
     0x80 | number
 }
 

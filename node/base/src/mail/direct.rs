@@ -1,8 +1,8 @@
-//! Sends a message without queueing it, for callers that report its outcome and pace themselves.
+//! Sends an email without queueing it, for callers that report the outcome and limit their own sending rate.
 
 use std::sync::Arc;
 
-use super::{Mailer, QueuedMail, attempt, mask_address, redact, smtp};
+use super::{Mailer, QueuedMail, attempt_delivery, mask_address, redact, smtp};
 use crate::formats::mail_message::Message;
 use crate::ports::DeliveryError;
 
@@ -11,7 +11,8 @@ impl Mailer {
     /// error contains no address or link.
     pub async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
         let report = QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false };
-        let Err(DeliveryError { is_final, problem }) = attempt(&*self.server, &self.send_slots, Arc::new(mail)).await
+        let Err(DeliveryError { is_final, problem }) =
+            attempt_delivery(&*self.server, &self.send_slots, Arc::new(mail)).await
         else {
             report.finish("sent", "");
             return Ok(true);

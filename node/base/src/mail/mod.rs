@@ -76,7 +76,7 @@ impl Mailer {
     }
 
     /// Whether a mail server is configured.
-    pub fn is_there(&self) -> bool {
+    pub fn is_configured(&self) -> bool {
         self.server.is_there()
     }
 
@@ -89,7 +89,7 @@ impl Mailer {
     }
 
     /// Queues a mail, and does not wait until it is sent. Returns false if the queue is full.
-    pub fn post(&self, mail: Message) -> bool {
+    pub fn send_in_background(&self, mail: Message) -> bool {
         self.enqueue(mail).is_some()
     }
 
@@ -103,7 +103,7 @@ impl Mailer {
     }
 
     /// Queues a notification once there is room for it. Failures are only logged.
-    pub async fn notify(&self, mail: Message) {
+    pub async fn queue_notification(&self, mail: Message) {
         let Ok(share) = self.notifications.clone().acquire_owned().await else { return };
         let Ok(permit) = self.queue_slots.clone().acquire_owned().await else { return };
         // Sending one at a time keeps a bulk change from delaying other mail.
@@ -122,19 +122,19 @@ impl Mailer {
     /// Returns `None` if the queue is full. Otherwise the receiver learns whether the first attempt failed permanently.
     fn enqueue(&self, mail: Message) -> Option<oneshot::Receiver<bool>> {
         let Ok(permit) = self.queue_slots.clone().try_acquire_owned() else {
-            self.track(&mail).finish("dropped", &format!("the mail queue is full ({MAX_QUEUED} messages)"));
+            self.track_delivery(&mail).finish("dropped", &format!("the mail queue is full ({MAX_QUEUED} messages)"));
             return None;
         };
         Some(self.start_delivery(mail, vec![permit]))
     }
 
-    fn track(&self, mail: &Message) -> QueuedMail {
+    fn track_delivery(&self, mail: &Message) -> QueuedMail {
         QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false }
     }
 
     /// Sends a mail in the background, and releases the permits after the last attempt.
     fn start_delivery(&self, mail: Message, permits: Vec<OwnedSemaphorePermit>) -> oneshot::Receiver<bool> {
-        let queued = self.track(&mail);
+        let queued = self.track_delivery(&mail);
         let (server, send_slots, pauses) = (self.server.clone(), self.send_slots.clone(), self.retry_delays.clone());
         let (mail, is_slow) = (Arc::new(mail), self.is_slow.clone());
         let (first, has_failed) = oneshot::channel();
@@ -143,7 +143,7 @@ impl Mailer {
             let (mut pauses, mut first) = (pauses.iter(), Some(first));
             loop {
                 let started = tokio::time::Instant::now();
-                let (outcome, problem) = match attempt(&*server, &send_slots, mail.clone()).await {
+                let (outcome, problem) = match attempt_delivery(&*server, &send_slots, mail.clone()).await {
                     Ok(_) => (Some("sent"), String::new()),
                     Err(DeliveryError { problem, .. }) if smtp::is_unconfirmed(&problem) => {
                         (Some("unconfirmed"), problem)
@@ -169,7 +169,7 @@ impl Mailer {
 }
 
 /// Sends a mail once, when one of the concurrent slots is free.
-async fn attempt(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, DeliveryError> {
+async fn attempt_delivery(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, DeliveryError> {
     let slot = slots.acquire().await;
     let mut sending = server.send(mail);
     if let Ok(outcome) = tokio::time::timeout(SLOW_AFTER, &mut sending).await {
@@ -189,7 +189,7 @@ struct QueuedMail {
 impl QueuedMail {
     fn finish(mut self, outcome: &'static str, problem: &str) {
         self.is_finished = true;
-        self.meters.mail(outcome);
+        self.meters.count_mail(outcome);
         let to = &self.to;
         match outcome {
             "sent" => tracing::info!(to, "email sent"),

@@ -40,11 +40,11 @@ pub(super) struct TokenSource {
     /// Empty for the client credentials grant.
     refresh_token: Secret,
     /// Locked during a token request, so that concurrent mails share its result.
-    cache: Mutex<Cache>,
+    cache: Mutex<TokenCache>,
 }
 
 #[derive(Default)]
-struct Cache {
+struct TokenCache {
     /// The access token, and the time at which it is renewed.
     access: Option<(Secret, Instant)>,
     /// The refresh token with which the provider replaced the configured one.
@@ -64,8 +64,8 @@ impl TokenSource {
             url: settings.token_url.clone(),
             client_id: settings.client_id.clone(),
             scope: settings.scope.clone(),
-            client_secret: secret("mail.oauth_client_secret_file", &client_secret.0, client_secret_file)?,
-            refresh_token: secret("mail.oauth_refresh_token_file", &refresh_token.0, refresh_token_file)?,
+            client_secret: load_secret("mail.oauth_client_secret_file", &client_secret.0, client_secret_file)?,
+            refresh_token: load_secret("mail.oauth_refresh_token_file", &refresh_token.0, refresh_token_file)?,
             cache: Mutex::default(),
         }))
     }
@@ -77,14 +77,14 @@ impl TokenSource {
         if let Some((token, _)) = cache.access.as_ref().filter(|(_, renewal)| now < *renewal) {
             return Ok((token.clone(), true));
         }
-        let response = self.request(cache.rotated.as_ref().unwrap_or(&self.refresh_token)).await?;
+        let response = self.request_token(cache.rotated.as_ref().unwrap_or(&self.refresh_token)).await?;
         let text =
             |name: &str| Some(Secret::new(response[name].as_str().filter(|text| !text.is_empty())?.to_owned()));
         if !self.refresh_token.is_empty() {
             cache.rotated = text("refresh_token").or(cache.rotated.take());
         }
         let token = text("access_token").filter(|token| token.bytes().all(|byte| byte.is_ascii_graphic()));
-        let token = token.ok_or_else(|| failure(true, "returned no valid access token: check the URL"))?;
+        let token = token.ok_or_else(|| token_error(true, "returned no valid access token: check the URL"))?;
         // Some providers send the number as a string.
         let lifetime_s = response["expires_in"].as_u64().or_else(|| text("expires_in")?.parse().ok());
         let usable_s = lifetime_s.unwrap_or(DEFAULT_LIFETIME_S).min(MAX_LIFETIME_S).saturating_sub(RENEWAL_MARGIN_S);
@@ -93,12 +93,12 @@ impl TokenSource {
     }
 
     /// Removes a token that the mail server rejected from the cache.
-    pub(super) async fn discard(&self, rejected: &Secret) {
+    pub(super) async fn discard_token(&self, rejected: &Secret) {
         self.cache.lock().await.access.take_if(|(token, _)| token == rejected);
     }
 
     /// Sends a token request (RFC 6749, sections 4.4 and 6), and returns the successful response.
-    async fn request(&self, refresh_token: &str) -> Result<Value, DeliveryError> {
+    async fn request_token(&self, refresh_token: &str) -> Result<Value, DeliveryError> {
         let mut fields = vec![
             ("grant_type", if refresh_token.is_empty() { "client_credentials" } else { "refresh_token" }),
             ("client_id", self.client_id.as_str()),
@@ -108,8 +108,8 @@ impl TokenSource {
         ];
         fields.retain(|(_, value)| !value.is_empty());
         let form = serde_urlencoded::to_string(fields).expect("pairs of strings make a form");
-        let sent = self.fetcher.send_for(UrlSource::Administrator, "POST", &self.url, Some(form)).await;
-        let (status, body) = sent.map_err(|problem| failure(false, &format!("cannot be reached: {problem}")))?;
+        let sent = self.fetcher.send_form_request(UrlSource::Administrator, "POST", &self.url, Some(form)).await;
+        let (status, body) = sent.map_err(|problem| token_error(false, &format!("cannot be reached: {problem}")))?;
         let response: Value = serde_json::from_slice(&body).unwrap_or_default();
         if status.is_success() {
             return Ok(response);
@@ -123,16 +123,16 @@ impl TokenSource {
         let is_temporary = status.is_server_error()
             || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status);
         let remedy = if is_temporary { "" } else { "; check the mail.oauth_ options" };
-        Err(failure(!is_temporary, &format!("returned {status}: {}{remedy}", error.trim())))
+        Err(token_error(!is_temporary, &format!("returned {status}: {}{remedy}", error.trim())))
     }
 }
 
-fn failure(is_final: bool, problem: &str) -> DeliveryError {
+fn token_error(is_final: bool, problem: &str) -> DeliveryError {
     DeliveryError { is_final, problem: format!("the token endpoint (mail.oauth_token_url) {problem}") }
 }
 
 /// The secret that was given directly, or else the content of its file. Empty if there is neither.
-fn secret(key: &'static str, given: &Secret, file: &Option<PathBuf>) -> Result<Secret, MailConfigError> {
+fn load_secret(key: &'static str, given: &Secret, file: &Option<PathBuf>) -> Result<Secret, MailConfigError> {
     let Some(path) = file.as_ref().filter(|_| given.is_empty()) else { return Ok(given.clone()) };
     let invalid = |problem: String| MailConfigError::OAuthSecret { key, path: path.clone(), problem };
     let bytes = secret_text::read(path, MAX_SECRET_BYTES).map_err(|problem| invalid(problem.to_string()))?;

@@ -38,7 +38,7 @@ const DATA_TIMEOUT: Duration = Duration::from_secs(180);
 /// The longest wait for the reply to the final dot (RFC 5321, section 4.5.3.2.6).
 const ACCEPTANCE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The end of the error message for a mail that the server may have accepted.
-const UNCONFIRMED: &str = "the message may have been delivered, so it is not sent again";
+const UNCONFIRMED_SUFFIX: &str = "the message may have been delivered, so it is not sent again";
 /// The error message for a refused `MAIL FROM`.
 const SENDER_REJECTED: &str = "rejected the sender address in mail.from";
 /// The longest wait for the reply to `QUIT`, which does not matter.
@@ -91,15 +91,15 @@ impl SmtpRelay {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
-        SmtpRelay::over(settings, None)
+    pub fn from_settings(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
+        SmtpRelay::with_stream(settings, None)
     }
 
-    /// Like [`SmtpRelay::of`], but with a stream, the relay sends its first mail there and loads no CA files.
+    /// Like [`SmtpRelay::from_settings`], but with a stream, the relay sends its first mail there and loads no CA files.
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn over(
+    pub fn with_stream(
         settings: &Settings,
         stream: Option<Box<dyn Stream>>,
     ) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
@@ -107,7 +107,7 @@ impl SmtpRelay {
             &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
-            (given, Some(path)) if given.is_empty() => secret_text::password(path)
+            (given, Some(path)) if given.is_empty() => secret_text::read_password(path)
                 .map_err(|problem| MailConfigError::Password { path: path.clone(), problem })?,
             (given, _) => given.clone(),
         };
@@ -145,9 +145,9 @@ impl SmtpRelay {
         let mut parameters = Parameters::new();
         if !(to.is_ascii() && from.address.is_ascii()) {
             if !extensions.has_capability(EXT_SMTP_UTF8) {
-                let whose = if to.is_ascii() { "mail.from" } else { "the recipient's address" };
+                let address_label = if to.is_ascii() { "mail.from" } else { "the recipient's address" };
                 let problem = format!(
-                    "{} does not support SMTPUTF8, which is required because {whose} has non-ASCII characters before \
+                    "{} does not support SMTPUTF8, which is required because {address_label} has non-ASCII characters before \
                      its domain: use an ASCII address, or another mail server",
                     self.server
                 );
@@ -179,7 +179,7 @@ impl SmtpRelay {
             let Err(error) = self.auth_with_token(&mut client, &extensions, &token).await else {
                 return Ok((client, extensions));
             };
-            tokens.discard(&token).await;
+            tokens.discard_token(&token).await;
             if !(was_cached && std::mem::take(&mut may_retry)) {
                 return Err(error);
             }
@@ -201,9 +201,9 @@ impl SmtpRelay {
 
     async fn connect(&self) -> Result<(Client, EhloResponse<String>), DeliveryError> {
         let (stream, is_loopback) = self.dial().await?;
-        let mut client: Client = client(stream);
+        let mut client: Client = new_client(stream);
         if self.server.is_tls {
-            client = self.secure(client).await?;
+            client = self.upgrade_to_tls(client).await?;
             self.read_greeting(&mut client).await?;
         } else {
             self.read_greeting(&mut client).await?;
@@ -224,12 +224,12 @@ impl SmtpRelay {
         }
         let reply = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
         reply.map_err(|e| self.command_error("rejected STARTTLS", e))?;
-        self.secure(client).await
+        self.upgrade_to_tls(client).await
     }
 
     /// Does the TLS handshake. Everything that the server sent before the handshake is discarded, since it was not
     /// authenticated.
-    async fn secure(&self, client: Client) -> Result<Client, DeliveryError> {
+    async fn upgrade_to_tls(&self, client: Client) -> Result<Client, DeliveryError> {
         let name =
             ServerName::try_from(self.server.host.clone()).map_err(|e| self.transient_error(&e.to_string()))?;
         let handshake = TlsConnector::from(self.tls.clone()).connect(name, client.stream);
@@ -239,7 +239,7 @@ impl SmtpRelay {
                 "use smtp:// in mail.server for STARTTLS, and set mail.plain = true if the server has no TLS";
             self.transient_error(&format!("failed the TLS handshake: {}", tls::explain_handshake(&problem, remedy)))
         })?;
-        Ok(self::client(Box::new(stream)))
+        Ok(self::new_client(Box::new(stream)))
     }
 
     async fn read_greeting(&self, client: &mut Client) -> Result<(), DeliveryError> {
@@ -330,7 +330,7 @@ impl SmtpRelay {
         };
         Err(DeliveryError {
             is_final: true,
-            problem: format!("{} {reason} after the end of the message: {UNCONFIRMED}", self.server),
+            problem: format!("{} {reason} after the end of the message: {UNCONFIRMED_SUFFIX}", self.server),
         })
     }
 
@@ -365,10 +365,10 @@ impl SmtpRelay {
 
 /// Whether a failed attempt ended after the whole message was transmitted, without a reply.
 pub(super) fn is_unconfirmed(problem: &str) -> bool {
-    problem.ends_with(UNCONFIRMED)
+    problem.ends_with(UNCONFIRMED_SUFFIX)
 }
 
-fn client(stream: Box<dyn Stream>) -> Client {
+fn new_client(stream: Box<dyn Stream>) -> Client {
     SmtpClient { stream, timeout: COMMAND_TIMEOUT }
 }
 

@@ -43,7 +43,7 @@ pub struct NodeResponse {
 }
 
 /// The server certificates that a client trusts beside those that its CA signed.
-pub enum Trust<'a> {
+pub enum ServerTrust<'a> {
     /// Trusts no additional certificate.
     Nobody,
     /// Trusts any certificate, so the response must authenticate itself.
@@ -57,11 +57,11 @@ impl Client {
     ///
     /// # Errors
     /// A file contains no certificate.
-    pub fn trusting(trust: Trust<'_>, ca: Option<&Path>) -> Result<Client, String> {
+    pub fn with_trust(trust: ServerTrust<'_>, ca: Option<&Path>) -> Result<Client, String> {
         let (trust, can_verify_nodes) = match trust {
-            Trust::Nobody => return Client::new(ca),
-            Trust::Anybody => (tls::for_peers(None), true),
-            Trust::Certificate(certificate) => (tls::pinned_client(certificate, ca), true),
+            ServerTrust::Nobody => return Client::new(ca),
+            ServerTrust::Anybody => (tls::for_peers(None), true),
+            ServerTrust::Certificate(certificate) => (tls::pinned_client(certificate, ca), true),
         };
         let dialler = Dialler::new(Arc::new(TcpDial), trust.map_err(|e| e.to_string())?);
         Ok(Client { dialler, can_verify_nodes, allows_insecure: false })
@@ -70,14 +70,14 @@ impl Client {
     /// A client for public information, such as whether a node serves. It accepts any certificate, and connections without TLS.
     ///
     /// # Errors
-    /// The errors of [`Client::trusting`].
+    /// The errors of [`Client::with_trust`].
     pub fn insecure() -> Result<Client, String> {
-        Ok(Client { allows_insecure: true, ..Client::trusting(Trust::Anybody, None)? })
+        Ok(Client { allows_insecure: true, ..Client::with_trust(ServerTrust::Anybody, None)? })
     }
 
     /// Adapts the client to run on the machine of a load balancer, from which nodes expect a PROXY header.
     pub fn with_proxy_header(self) -> Client {
-        Client { dialler: self.dialler.through(Arc::new(BalancerDial)), ..self }
+        Client { dialler: self.dialler.with_dial(Arc::new(BalancerDial)), ..self }
     }
 
     /// A client that trusts the certificates that this CA signed.
@@ -106,7 +106,7 @@ impl Client {
     ///
     /// # Errors
     /// A message that says what is missing.
-    pub fn check(&self, origin: &str) -> Result<Target, String> {
+    pub fn check_origin(&self, origin: &str) -> Result<Target, String> {
         let target = Target::parse(origin)?;
         match target.is_loopback() || self.allows_insecure || (self.can_verify_nodes && target.is_secure()) {
             true => Ok(target),
@@ -122,7 +122,7 @@ impl Client {
     ///
     /// # Errors
     /// A message: no origin, a remote node without a CA to verify it with, no connection, or no answer in time.
-    pub async fn ask(
+    pub async fn send_request(
         &self,
         origin: &str,
         endpoint: (&str, &str),
@@ -136,7 +136,7 @@ impl Client {
     /// Sends a request to the node at this origin with any headers that authenticate the caller.
     ///
     /// # Errors
-    /// The errors of [`Client::ask`].
+    /// The errors of [`Client::execute`].
     pub async fn send(
         &self,
         origin: &str,
@@ -153,7 +153,7 @@ impl Client {
     /// Like [`Client::send`], with a body whose media type is among the headers.
     ///
     /// # Errors
-    /// The errors of [`Client::ask`].
+    /// The errors of [`Client::execute`].
     pub async fn send_bytes(
         &self,
         origin: &str,
@@ -166,15 +166,15 @@ impl Client {
             request = request.header(*name, *value);
         }
         let response = self.exchange(origin, request.body(Full::from(body)).map_err(|e| e.to_string())?).await?;
-        Ok(NodeResponse::of(&response))
+        Ok(NodeResponse::from_http(&response))
     }
 
     /// Sends an arbitrary request to the node at this origin, and sets its `Host` header.
     ///
     /// # Errors
-    /// The errors of [`Client::ask`].
+    /// The errors of [`Client::execute`].
     pub async fn exchange(&self, origin: &str, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
-        let target = self.check(origin)?;
+        let target = self.check_origin(origin)?;
         let host = HeaderValue::try_from(&target.authority).map_err(|e| e.to_string())?;
         request.headers_mut().insert(header::HOST, host);
         // A node delays the response to a change for up to `timeout_ms` while it waits for peers.
@@ -212,13 +212,13 @@ impl Client {
     pub async fn certificates_for(&self, origin: &str, url: &str) -> Result<Vec<CertificateDer<'static>>, String> {
         let target = Target::parse(origin)?.with_server_name_of(Target::parse(url)?);
         let trust_any = tls::for_peers(None).map_err(|e| e.to_string())?;
-        let chain = tokio::time::timeout(TIMEOUT, self.dialler.certificates(&target, trust_any)).await;
+        let chain = tokio::time::timeout(TIMEOUT, self.dialler.fetch_certificates(&target, trust_any)).await;
         chain.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
     }
 }
 
 impl NodeResponse {
-    pub fn of(response: &Response<Bytes>) -> NodeResponse {
+    pub fn from_http(response: &Response<Bytes>) -> NodeResponse {
         let cookie = response.headers().get(header::SET_COOKIE).and_then(|value| value.to_str().ok());
         let cookie = cookie.and_then(|value| value.split(';').next()).map(|pair| Zeroizing::new(pair.to_owned()));
         let body = serde_json::from_slice(response.body()).unwrap_or(Value::Null);
@@ -230,7 +230,7 @@ impl NodeResponse {
     ///
     /// # Errors
     /// The error message from the response body.
-    pub fn success(self, origin: &str) -> Result<NodeResponse, String> {
+    pub fn require_success(self, origin: &str) -> Result<NodeResponse, String> {
         if (200..300).contains(&self.status) {
             return Ok(self);
         }
@@ -238,3 +238,7 @@ impl NodeResponse {
         Err(format!("{origin}: {message} (status {})", self.status))
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::ServerTrust as Trust;

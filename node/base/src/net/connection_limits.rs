@@ -29,10 +29,10 @@ pub(crate) struct ConnectionLimits {
 }
 
 /// Connections by the network of the caller, and by their numbers.
-type ConnectionsByNetwork = BTreeMap<IpAddr, BTreeMap<u64, Arc<Activity>>>;
+type ConnectionsByNetwork = BTreeMap<IpAddr, BTreeMap<u64, Arc<ConnectionActivity>>>;
 
 /// The state of one connection, by which the server chooses which to close.
-struct Activity {
+struct ConnectionActivity {
     /// When the caller last began or ended a request, in milliseconds after [`ConnectionLimits::opened`].
     since: AtomicU64,
     is_busy: AtomicBool,
@@ -44,7 +44,7 @@ struct Activity {
 /// The slot of a connection. It is free again once this value is dropped.
 pub(crate) struct ConnectionSlot {
     limits: Arc<ConnectionLimits>,
-    activity: Arc<Activity>,
+    activity: Arc<ConnectionActivity>,
     key: (IpAddr, u64),
     _permit: OwnedSemaphorePermit,
 }
@@ -76,8 +76,9 @@ impl ConnectionLimits {
             }
         };
         let key = (network, self.next_id.fetch_add(1, Ordering::Relaxed));
-        let (since, is_busy) = (AtomicU64::new(self.now()), AtomicBool::new(false));
-        let activity = Arc::new(Activity { since, is_busy, is_write_stalled: Arc::default(), evict: Notify::new() });
+        let (since, is_busy) = (AtomicU64::new(self.now_ms()), AtomicBool::new(false));
+        let activity =
+            Arc::new(ConnectionActivity { since, is_busy, is_write_stalled: Arc::default(), evict: Notify::new() });
         self.connections().entry(key.0).or_default().insert(key.1, activity.clone());
         Some(ConnectionSlot { limits: self.clone(), activity, key, _permit: permit })
     }
@@ -90,7 +91,7 @@ impl ConnectionLimits {
     /// Closes the connection that has been idle for longest, from the network with the most connections. If none is
     /// idle, the new caller has to wait. Returns false if the new caller gets no slot.
     fn evict_idle(&self, newcomer: IpAddr) -> bool {
-        let (taken, now) = (self.connections(), self.now());
+        let (taken, now) = (self.connections(), self.now_ms());
         let max = taken.values().map(BTreeMap::len).max().unwrap_or_default();
         let candidates = taken.values().filter(|connections| connections.len() == max).flat_map(BTreeMap::values);
         let idle = candidates.filter(|activity| activity.is_idle() && activity.elapsed_ms(now) >= MIN_IDLE_MS);
@@ -103,9 +104,9 @@ impl ConnectionLimits {
 
     /// Whether a network uses half of all slots and has a stalled connection.
     fn is_stalled_by(&self, taken: &ConnectionsByNetwork, network: IpAddr) -> bool {
-        let now = self.now();
+        let now = self.now_ms();
         let is_stalled =
-            |activity: &Arc<Activity>| !activity.is_idle() && activity.elapsed_ms(now) >= STALLED_AFTER_MS;
+            |activity: &Arc<ConnectionActivity>| !activity.is_idle() && activity.elapsed_ms(now) >= STALLED_AFTER_MS;
         let own = taken.get(&network).filter(|own| own.len() >= (self.capacity as usize).div_ceil(2));
         own.is_some_and(|own| own.values().any(is_stalled))
     }
@@ -114,12 +115,12 @@ impl ConnectionLimits {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn now(&self) -> u64 {
+    fn now_ms(&self) -> u64 {
         self.opened.elapsed().as_millis() as u64
     }
 }
 
-impl Activity {
+impl ConnectionActivity {
     /// Whether the connection has no request in progress and no unread response.
     fn is_idle(&self) -> bool {
         !self.is_busy.load(Ordering::Relaxed) && !self.is_write_stalled.load(Ordering::Relaxed)
@@ -168,12 +169,12 @@ impl ConnectionSlot {
     }
 
     fn set_busy(&self, is_busy: bool) {
-        self.activity.since.store(self.limits.now(), Ordering::Relaxed);
+        self.activity.since.store(self.limits.now_ms(), Ordering::Relaxed);
         self.activity.is_busy.store(is_busy, Ordering::Relaxed);
     }
 
     /// Resolves when a new caller needs the slot, and this connection is idle.
-    pub(crate) async fn evicted(&self) {
+    pub(crate) async fn wait_for_eviction(&self) {
         loop {
             self.activity.evict.notified().await;
             if self.activity.is_idle() {

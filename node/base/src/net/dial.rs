@@ -71,12 +71,12 @@ impl Dialler {
     }
 
     /// Connects through another `dial`.
-    pub fn through(self, dial: Arc<dyn Dial>) -> Dialler {
+    pub fn with_dial(self, dial: Arc<dyn Dial>) -> Dialler {
         Dialler { dial, ..self }
     }
 
     /// Uses another TLS configuration for new connections.
-    pub fn trust(&self, tls: Arc<ClientConfig>) {
+    pub fn set_tls_config(&self, tls: Arc<ClientConfig>) {
         self.tls.store(tls);
     }
 
@@ -84,7 +84,7 @@ impl Dialler {
     ///
     /// # Errors
     /// The errors of [`Dialler::connect`].
-    pub async fn certificates(
+    pub async fn fetch_certificates(
         &self,
         target: &Target,
         tls: Arc<ClientConfig>,
@@ -104,11 +104,15 @@ impl Dialler {
     pub async fn connect(&self, target: &Target) -> Result<Connection, String> {
         let io = |e: io::Error| format!("{}: {e}", target.authority);
         let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
-        handshake(self.secure(target, stream).await.map_err(io)?).await
+        handshake(self.upgrade_to_tls(target, stream).await.map_err(io)?).await
     }
 
     /// Starts TLS on a stream to an origin, if the origin uses it.
-    pub(crate) async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {
+    pub(crate) async fn upgrade_to_tls(
+        &self,
+        target: &Target,
+        stream: Box<dyn Stream>,
+    ) -> io::Result<Box<dyn Stream>> {
         let Some(name) = &target.tls else { return Ok(stream) };
         Ok(Box::new(TlsConnector::from(self.tls.load_full()).connect(name.clone(), stream).await?))
     }

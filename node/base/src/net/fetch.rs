@@ -20,8 +20,8 @@ use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use self::cache::{Cache, Lifetime, MIN_INTERVAL};
-use self::guard::Guard;
+use self::cache::{DocumentCache, MIN_INTERVAL, TtlBounds};
+use self::guard::SsrfGuard;
 pub use self::guard::is_link_local;
 use self::route::Connector;
 pub(crate) use self::service::ServiceClient;
@@ -46,9 +46,9 @@ pub struct Fetcher {
     configured_slots: Semaphore,
     registered_slots: Semaphore,
     /// With separate caches, self-registered clients neither read documents from private addresses nor evict them.
-    configured_documents: Cache,
-    registered_documents: Cache,
-    provider_documents: Cache,
+    configured_documents: DocumentCache,
+    registered_documents: DocumentCache,
+    provider_documents: DocumentCache,
 }
 
 impl Fetcher {
@@ -60,12 +60,12 @@ impl Fetcher {
     pub fn new(ca: Option<&Path>, allows_private: bool) -> Result<Fetcher, TlsError> {
         let trust = tls::for_outgoing(ca)?;
         Ok(Fetcher {
-            connector: Connector::new(trust, Guard { allows_private }),
+            connector: Connector::new(trust, SsrfGuard { allows_private }),
             configured_slots: Semaphore::new(MAX_CONCURRENT),
             registered_slots: Semaphore::new(MAX_CONCURRENT),
-            configured_documents: Cache::default(),
-            registered_documents: Cache::default(),
-            provider_documents: Cache::default(),
+            configured_documents: DocumentCache::default(),
+            registered_documents: DocumentCache::default(),
+            provider_documents: DocumentCache::default(),
         })
     }
 
@@ -82,14 +82,14 @@ impl Fetcher {
         };
         // The core asks for a recent copy if the cached one does not fit. It then has to learn of a failure.
         let needs_recent = max_age <= MIN_INTERVAL;
-        if let Some(text) = cache.fresh(&address, Lifetime::at_most(max_age), Instant::now()) {
+        if let Some(text) = cache.get_fresh(&address, TtlBounds::at_most(max_age), Instant::now()) {
             return WorkResult::Fetched { address, text: Some(text), is_fresh: needs_recent };
         }
         let mut text = None;
         if max_age.is_zero() || cache.begin_attempt(&address, Instant::now()) {
             let request = Request::get(&address).header(header::ACCEPT, PREFERS_JSON);
             let response = self.exchange(source, request, None, Some(MAX_BYTES)).await;
-            let is_stored = cache.record(&address, response.as_ref().ok(), Instant::now());
+            let is_stored = cache.record_response(&address, response.as_ref().ok(), Instant::now());
             match response {
                 Ok((head, body)) if head.status == StatusCode::OK => {
                     text = str::from_utf8(&body).ok().map(Arc::from);
@@ -104,18 +104,18 @@ impl Fetcher {
                 Err(problem) => tracing::info!(address, problem, "cannot fetch a client-supplied URL"),
             }
         }
-        let stale = cache.stale(&address, Lifetime::at_most(max_age), Instant::now()).filter(|_| !needs_recent);
+        let stale = cache.get_stale(&address, TtlBounds::at_most(max_age), Instant::now()).filter(|_| !needs_recent);
         WorkResult::Fetched { address, is_fresh: stale.is_none(), text: stale.or(text) }
     }
 
     /// Sends a request to an upstream provider. Only the status and the error name of the response are logged.
-    pub async fn call(&self, call: UpstreamRequest) -> WorkResult {
+    pub async fn call_upstream(&self, call: UpstreamRequest) -> WorkResult {
         let UpstreamRequest { address, authorization, form, anew, accepts_stale } = call;
         let is_document = authorization.is_none() && form.is_none();
         let cache = &self.provider_documents;
         if is_document
             && !anew
-            && let Some(text) = cache.fresh(&address, Lifetime::PROVIDER, Instant::now())
+            && let Some(text) = cache.get_fresh(&address, TtlBounds::PROVIDER, Instant::now())
         {
             return WorkResult::Called { address, text: Some(text), is_new: false };
         }
@@ -134,7 +134,7 @@ impl Fetcher {
         }
         let (is_post, form) = (form.is_some(), form.map(|form| form.to_string()));
         let response = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await;
-        let has_failed = is_document && !cache.record(&address, response.as_ref().ok(), Instant::now());
+        let has_failed = is_document && !cache.record_response(&address, response.as_ref().ok(), Instant::now());
         let text = match response {
             // Some token endpoints report errors with status 200.
             Ok((head, body)) if head.status.is_success() && (!is_post || error_name(&body).is_empty()) => {
@@ -151,13 +151,13 @@ impl Fetcher {
             }
         };
         let stale = cache
-            .stale(&address, Lifetime::PROVIDER, Instant::now())
+            .get_stale(&address, TtlBounds::PROVIDER, Instant::now())
             .filter(|_| has_failed && accepts_stale && !anew);
         WorkResult::Called { address, is_new: stale.is_none(), text: stale.or(text) }
     }
 
     /// Sends a request to an upstream provider for a test. The response is neither cached nor logged.
-    pub async fn probe(&self, call: UpstreamRequest) -> Result<(u16, String), String> {
+    pub async fn probe_upstream(&self, call: UpstreamRequest) -> Result<(u16, String), String> {
         let mut request = match call.form {
             Some(_) => Request::post(&call.address).header(header::ACCEPT, "application/json"),
             None => Request::get(&call.address).header(header::ACCEPT, PREFERS_JSON),
@@ -189,7 +189,7 @@ impl Fetcher {
     }
 
     /// Sends a request with an optional form, and returns the status and body of the response.
-    pub(crate) async fn send_for(
+    pub(crate) async fn send_form_request(
         &self,
         source: UrlSource,
         method: &str,
@@ -267,7 +267,7 @@ impl Fetcher {
         address: &str,
         form: Option<String>,
     ) -> Result<(StatusCode, Bytes), String> {
-        self.send_for(UrlSource::SelfRegistered, method, address, form).await
+        self.send_form_request(UrlSource::SelfRegistered, method, address, form).await
     }
 }
 

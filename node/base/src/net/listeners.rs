@@ -1,4 +1,5 @@
-//! Listening sockets that outlive a server: first the setup page of a new node is served on them, and then the node. They never close in between.
+//! Keeps listening sockets open while one server replaces another, as when a new node switches from its setup page to
+//! normal operation.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ impl Listeners {
     /// An address is in use, or does not belong to this machine.
     pub async fn open(settings: &Settings) -> Result<Listeners, ListenError> {
         let callers = match &settings.socket {
-            Some(socket) => adopt(socket).map_err(|source| {
+            Some(socket) => adopt_socket(socket).map_err(|source| {
                 let address = settings.listen;
                 ListenError::Other { key: "http.listen", address, source }
             })?,
@@ -41,7 +42,7 @@ impl Listeners {
 }
 
 /// Listens on a copy of the socket. The socket itself stays open when the listener is closed, so that callers wait for the next process.
-fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
+fn adopt_socket(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
     let own = socket.try_clone()?;
     own.set_nonblocking(true)?;
     TcpListener::from_std(own)

@@ -29,7 +29,7 @@ use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
 use crate::pki::tls::{ACME_TLS, ClientChain, ServerTls};
 use crate::ports::BoxFuture;
-use crate::runtime::shutdown::{StopGuard, StopSignal, stopped};
+use crate::runtime::shutdown::{StopGuard, StopSignal, wait_for_stop};
 use crate::runtime::task;
 
 /// The longest time for a TLS handshake.
@@ -109,7 +109,7 @@ impl<L: Listen> Server<L> {
         loop {
             let accepted = tokio::select! {
                 biased;
-                () = stopped(&mut stop) => break,
+                () = wait_for_stop(&mut stop) => break,
                 accepted = self.listener.accept() => accepted,
             };
             let (stream, peer) = match accepted {
@@ -122,7 +122,7 @@ impl<L: Listen> Server<L> {
             };
             let slot = tokio::select! {
                 biased;
-                () = stopped(&mut stop) => break,
+                () = wait_for_stop(&mut stop) => break,
                 slot = limits.acquire(peer.ip()) => slot,
             };
             let Some(slot) = slot else {
@@ -180,16 +180,16 @@ struct InboundConnection {
 
 impl InboundConnection {
     fn spawn(self, stream: Box<dyn Stream>, slot: ConnectionSlot) {
-        task::spawn(self.admit(stream, slot));
+        task::spawn(self.handle_connection(stream, slot));
     }
 
     /// Finds out who the caller is, and serves the connection until it ends, or a new caller needs its slot.
-    async fn admit(self, mut stream: Box<dyn Stream>, mut slot: ConnectionSlot) {
+    async fn handle_connection(self, mut stream: Box<dyn Stream>, mut slot: ConnectionSlot) {
         let peer = self.peer;
         let found = tokio::select! {
             biased;
             found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.read_client_address(&mut stream, peer)) => found,
-            () = slot.evicted() => return,
+            () = slot.wait_for_eviction() => return,
         };
         let caller = match found.unwrap_or(Err("timed out waiting for the PROXY header")) {
             Ok(caller) => caller,
@@ -207,7 +207,7 @@ impl InboundConnection {
         tokio::select! {
             biased;
             () = self.handshake_and_serve(stream, caller, slot.clone()) => {}
-            () = slot.evicted() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
+            () = slot.wait_for_eviction() => tracing::debug!(%caller, "closed an idle connection to make room for a new one"),
         }
     }
 
@@ -220,7 +220,7 @@ impl InboundConnection {
                 tokio::time::timeout(WRITE_TIMEOUT, stream.shutdown()).await.ok();
             }
             Ok(Ok(stream)) => {
-                let chain = ClientChain::on(stream.get_ref().1, tls);
+                let chain = ClientChain::from_connection(stream.get_ref().1, tls);
                 self.serve(Box::new(stream), caller, chain, slot).await
             }
             Ok(Err(problem)) => tracing::debug!(peer = %caller, %problem, "TLS handshake failed"),
@@ -240,7 +240,7 @@ impl InboundConnection {
         let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag());
         let head_timeout = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
         let service = service_fn(move |mut request: Request<Incoming>| {
-            let caller = callers.behind(caller, request.headers());
+            let caller = callers.client_address(caller, request.headers());
             request.extensions_mut().insert(ConnectInfo(caller));
             if let Some(certificate) = chain.as_ref().and_then(ClientChain::certificate) {
                 request.extensions_mut().insert(certificate);
@@ -276,7 +276,7 @@ impl InboundConnection {
 }
 
 /// Calls the router, which is always ready to take a request.
-pub async fn route(mut router: Router, request: Request<Incoming>) -> Response<Body> {
+pub async fn call_router(mut router: Router, request: Request<Incoming>) -> Response<Body> {
     match router.call(request.map(Body::new)).await {
         Ok(response) => response,
         Err(never) => match never {},
@@ -335,11 +335,12 @@ fn port_owner(port: u16) -> Option<String> {
 }
 
 fn listening_inode(table: &str, port: u16) -> Option<String> {
-    const LISTEN: &str = "0A";
+    const TCP_LISTEN_STATE: &str = "0A";
     let table = std::fs::read_to_string(table).ok()?;
     let mut lines = table.lines().skip(1).map(|line| line.split_whitespace().collect::<Vec<_>>());
     let end = format!(":{port:04X}");
-    let found = lines.find(|fields| fields.len() > 9 && fields[1].ends_with(&end) && fields[3] == LISTEN)?;
+    let found =
+        lines.find(|fields| fields.len() > 9 && fields[1].ends_with(&end) && fields[3] == TCP_LISTEN_STATE)?;
     Some(found[9].to_owned())
 }
 

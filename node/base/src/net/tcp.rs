@@ -22,7 +22,7 @@ pub const MAX_ATTEMPTS: usize = 8;
 /// The name cannot be resolved, or every attempt failed; the error is then that of the last one.
 pub async fn connect(host: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let addresses = lookup_host(host).await?.collect();
-    let stream = race(alternate_families(addresses), TcpStream::connect).await?;
+    let stream = race_connections(alternate_families(addresses), TcpStream::connect).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
@@ -41,7 +41,7 @@ fn alternate_families(addresses: Vec<SocketAddr>) -> VecDeque<SocketAddr> {
 ///
 /// # Errors
 /// There is no address, or every attempt failed.
-pub async fn race<A, S, F>(mut untried: VecDeque<A>, dial: impl Fn(A) -> F) -> io::Result<S>
+pub async fn race_connections<A, S, F>(mut untried: VecDeque<A>, dial: impl Fn(A) -> F) -> io::Result<S>
 where
     F: Future<Output = io::Result<S>>,
 {

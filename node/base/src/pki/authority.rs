@@ -21,8 +21,8 @@ use crate::formats::{date, urls};
 use crate::pki::{key_type, pem};
 
 /// The file name of a CA's certificate in the CA's directory.
-pub const CERTIFICATE: &str = "ca.pem";
-pub const KEY: &str = "ca.key";
+pub const CA_CERT_FILE: &str = "ca.pem";
+pub const CA_KEY_FILE: &str = "ca.key";
 
 /// The subject name of every CA that Symbolon creates, and so the issuer name in the certificates that it signs.
 pub(crate) const SUBJECT: &str = "CN=Symbolon development CA";
@@ -34,7 +34,7 @@ const BACKDATE_BY: Duration = Duration::from_secs(3600);
 pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
 /// The longest lifetime of a server certificate that Apple devices accept, even from a private CA.
 pub const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
-/// The longest length for [`from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
+/// The longest length for [`validity_from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
 /// second.
 pub const MAX_LENGTH: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATE_BY.as_secs() - 1);
 const CA_LIFETIME: Duration = Duration::from_secs(20 * LIFETIME.as_secs());
@@ -79,7 +79,7 @@ impl CertificateAuthority {
     /// # Errors
     /// Its file contains anything but one certificate that `symbolon` created.
     pub fn renewed(self, now: Wall) -> Result<CertificateAuthority, String> {
-        let is_single = pem::certificates_in(self.certificate.as_bytes())?.len() == 1;
+        let is_single = pem::parse_certificates(self.certificate.as_bytes())?.len() == 1;
         if !is_single || self.expiry().is_none() {
             return Err("must contain only the certificate of a CA that Symbolon created".to_owned());
         }
@@ -90,13 +90,13 @@ impl CertificateAuthority {
         let mut params = ca_params()?;
         params.serial_number = Some(random_serial()?);
         // A host without a real-time clock may start in 1970.
-        params.not_after = params.not_after.max(date::utc(now.after(CA_LIFETIME)));
+        params.not_after = params.not_after.max(date::to_utc(now.after(CA_LIFETIME)));
         Ok(CertificateAuthority { certificate: params.self_signed(&pair)?.pem(), pair })
     }
 
     /// When the CA expires, if `symbolon` created it.
     pub fn expiry(&self) -> Option<Wall> {
-        expiry(&parse_first(&self.certificate)?)
+        ca_expiry(&parse_first(&self.certificate)?)
     }
 
     /// Reads the CA from a directory, and checks that its key matches its certificate.
@@ -104,16 +104,16 @@ impl CertificateAuthority {
     /// # Errors
     /// A message that names the file.
     pub fn read(directory: &Path) -> Result<CertificateAuthority, String> {
-        let pair = read_key(&directory.join(KEY))?;
-        let path = directory.join(CERTIFICATE);
+        let pair = read_key(&directory.join(CA_KEY_FILE))?;
+        let path = directory.join(CA_CERT_FILE);
         let certificate = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
         let signed = parse_first(&certificate);
         let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
         match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
             true => Ok(CertificateAuthority { certificate, pair }),
             false => Err(format!(
-                "{}: the key does not match {CERTIFICATE} in the same directory",
-                directory.join(KEY).display()
+                "{}: the key does not match {CA_CERT_FILE} in the same directory",
+                directory.join(CA_KEY_FILE).display()
             )),
         }
     }
@@ -151,12 +151,12 @@ impl CertificateAuthority {
 }
 
 /// When the CA with this key identifier expires, if `symbolon` created it and the file contains it.
-pub(super) fn expiry_in(file: &Path, id: &[u8]) -> Option<Wall> {
-    let all = pem::certificates(file).ok()?.into_iter().filter_map(|der| Certificate::from_der(&der).ok());
-    all.filter(|ca| key_id(ca).as_deref() == Some(id)).filter_map(|ca| expiry(&ca)).max()
+pub(super) fn ca_expiry_in_file(file: &Path, id: &[u8]) -> Option<Wall> {
+    let all = pem::read_certificates(file).ok()?.into_iter().filter_map(|der| Certificate::from_der(&der).ok());
+    all.filter(|ca| key_id(ca).as_deref() == Some(id)).filter_map(|ca| ca_expiry(&ca)).max()
 }
 
-fn expiry(ca: &Certificate) -> Option<Wall> {
+fn ca_expiry(ca: &Certificate) -> Option<Wall> {
     let not_after = Wall::from_seconds(ca.tbs_certificate().validity().not_after.to_unix_duration().as_secs());
     (ca.tbs_certificate().subject().to_string() == SUBJECT).then_some(not_after)
 }
@@ -182,7 +182,7 @@ pub fn read_key(path: &Path) -> Result<KeyPair, String> {
     let read = || {
         let key = Zeroizing::new(pem::private_key(path)?);
         KeyPair::try_from(&*key).map_err(|_| {
-            key_type::unsupported(&key)
+            key_type::describe_unsupported(&key)
                 .unwrap_or_else(|| "contains a damaged private key: copy the file again".into())
         })
     };
@@ -213,22 +213,22 @@ impl PublicKeyData for P256 {
 }
 
 /// The validity of a certificate that is made now. It begins an hour earlier, for callers whose clocks are slow.
-pub fn from_now(now: Wall, length: Duration) -> Validity {
+pub fn validity_from_now(now: Wall, length: Duration) -> Validity {
     Validity::Between(now.before(BACKDATE_BY), now.after(length))
 }
 
 /// The host names under which clients reach a node with these settings: loopback, its own address and the issuer.
-pub fn hosts(settings: &Settings) -> Vec<String> {
+pub fn node_hosts(settings: &Settings) -> Vec<String> {
     let ip = Some(settings.listen.ip()).filter(|ip| !ip.is_unspecified()).map(|ip| ip.to_string());
-    with_local(ip.into_iter().chain(host(&settings.address)).chain(host(&settings.issuer)))
+    with_loopback_hosts(ip.into_iter().chain(origin_host(&settings.address)).chain(origin_host(&settings.issuer)))
 }
 
 /// The hosts of these origins, and the names of this machine.
-pub fn hosts_of<'a>(origins: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-    with_local(origins.into_iter().filter_map(host))
+pub fn hosts_for_origins<'a>(origins: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    with_loopback_hosts(origins.into_iter().filter_map(origin_host))
 }
 
-fn with_local(named: impl Iterator<Item = String>) -> Vec<String> {
+fn with_loopback_hosts(named: impl Iterator<Item = String>) -> Vec<String> {
     let mut hosts = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
     for host in named {
         if !hosts.contains(&host) {
@@ -240,10 +240,10 @@ fn with_local(named: impl Iterator<Item = String>) -> Vec<String> {
 
 /// The first certificate in this PEM.
 fn parse_first(text: &str) -> Option<Certificate> {
-    Certificate::from_der(pem::certificates_in(text.as_bytes()).ok()?.first()?).ok()
+    Certificate::from_der(pem::parse_certificates(text.as_bytes()).ok()?.first()?).ok()
 }
 
-fn host(origin: &str) -> Option<String> {
+fn origin_host(origin: &str) -> Option<String> {
     Some(urls::without_brackets(&urls::parsed_host(origin)?).to_owned())
 }
 
@@ -266,10 +266,13 @@ fn common_name(name: &str) -> DistinguishedName {
 fn set_validity(params: &mut CertificateParams, validity: Validity) {
     (params.not_before, params.not_after) = match validity {
         Validity::Long => (date_time_ymd(2025, 1, 1), date_time_ymd(2045, 1, 1)),
-        Validity::Between(not_before, not_after) => (date::utc(not_before), date::utc(not_after)),
+        Validity::Between(not_before, not_after) => (date::to_utc(not_before), date::to_utc(not_after)),
     };
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::CertificateAuthority as Authority;
+pub use self::{
+    CA_CERT_FILE as CERTIFICATE, CA_KEY_FILE as KEY, CertificateAuthority as Authority,
+    hosts_for_origins as hosts_of, node_hosts as hosts, validity_from_now as from_now,
+};

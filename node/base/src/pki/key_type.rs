@@ -4,14 +4,14 @@ use rustls_pki_types::PrivateKeyDer;
 use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
 use x509_cert::der::{Decode, Tag, Tagged};
 
-const RSA: &str = "1.2.840.113549.1.1.1";
-const EC: &str = "1.2.840.10045.2.1";
+const RSA_OID: &str = "1.2.840.113549.1.1.1";
+const EC_OID: &str = "1.2.840.10045.2.1";
 const ED25519: &str = "1.3.101.112";
 /// P-256, P-384 and P-521.
 const SUPPORTED_CURVES: [&str; 3] = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
 const SUPPORTED_RSA_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
 /// The names of common algorithms and curves that are not supported.
-const NAMES: [(&str, &str); 12] = [
+const UNSUPPORTED_NAMES: [(&str, &str); 12] = [
     ("1.2.840.113549.1.1.10", "RSA-PSS"),
     ("1.2.840.10040.4.1", "DSA"),
     ("1.3.101.110", "X25519"),
@@ -31,12 +31,12 @@ pub(crate) const REMEDY: &str = "get a certificate for a new key: ECDSA with the
                                  or RSA with 2048 to 8192 bits";
 
 /// Describes the key if its type or size is not supported; `None` if it is supported or cannot be parsed.
-pub(crate) fn unsupported(key: &PrivateKeyDer<'_>) -> Option<String> {
+pub(crate) fn describe_unsupported(key: &PrivateKeyDer<'_>) -> Option<String> {
     let kind = match key {
         PrivateKeyDer::Pkcs1(_) => unsupported_rsa(key.secret_der()),
         // The curve is in the third field, inside an explicit tag (RFC 5915, section 3).
         PrivateKeyDer::Sec1(_) => {
-            unsupported_curve(AnyRef::from_der(fields(key.secret_der())?.get(2)?.value()).ok()?)
+            unsupported_curve(AnyRef::from_der(sequence_fields(key.secret_der())?.get(2)?.value()).ok()?)
         }
         _ => unsupported_pkcs8(key.secret_der()),
     };
@@ -44,17 +44,17 @@ pub(crate) fn unsupported(key: &PrivateKeyDer<'_>) -> Option<String> {
 }
 
 /// The fields of a DER-encoded sequence.
-pub(crate) fn fields(der: &[u8]) -> Option<Vec<AnyRef<'_>>> {
+pub(crate) fn sequence_fields(der: &[u8]) -> Option<Vec<AnyRef<'_>>> {
     Vec::from_der(der).ok()
 }
 
 /// The structure is that of RFC 5958, section 2.
 fn unsupported_pkcs8(der: &[u8]) -> Option<String> {
-    let fields = fields(der)?;
+    let fields = sequence_fields(der)?;
     let algorithm: Vec<AnyRef<'_>> = fields.get(1)?.decode_as().ok()?;
-    match identifier(*algorithm.first()?)?.as_str() {
-        RSA => unsupported_rsa(fields.get(2)?.value()),
-        EC => unsupported_curve(*algorithm.get(1)?),
+    match decode_oid(*algorithm.first()?)?.as_str() {
+        RSA_OID => unsupported_rsa(fields.get(2)?.value()),
+        EC_OID => unsupported_curve(*algorithm.get(1)?),
         ED25519 => None,
         other => Some(format!("a key of type {}", name(other))),
     }
@@ -62,7 +62,7 @@ fn unsupported_pkcs8(der: &[u8]) -> Option<String> {
 
 /// The modulus is the second field (RFC 8017, appendix A.1.2).
 fn unsupported_rsa(der: &[u8]) -> Option<String> {
-    let modulus = fields(der)?.get(1)?.value();
+    let modulus = sequence_fields(der)?.get(1)?.value();
     let modulus = modulus.strip_prefix(&[0]).unwrap_or(modulus);
     let bits = modulus.len() * 8 - modulus.first()?.leading_zeros() as usize;
     (!SUPPORTED_RSA_BITS.contains(&bits)).then(|| format!("an RSA key of {bits} bits"))
@@ -72,14 +72,14 @@ fn unsupported_curve(parameters: AnyRef<'_>) -> Option<String> {
     if parameters.tag() == Tag::Sequence {
         return Some("an EC key with explicit curve parameters".to_owned());
     }
-    let curve = identifier(parameters)?;
+    let curve = decode_oid(parameters)?;
     (!SUPPORTED_CURVES.contains(&curve.as_str())).then(|| format!("an EC key on the curve {}", name(&curve)))
 }
 
-fn identifier(field: AnyRef<'_>) -> Option<String> {
+fn decode_oid(field: AnyRef<'_>) -> Option<String> {
     Some(field.decode_as::<ObjectIdentifier>().ok()?.to_string())
 }
 
 fn name(identifier: &str) -> &str {
-    NAMES.iter().find(|(known, _)| *known == identifier).map_or(identifier, |(_, name)| name)
+    UNSUPPORTED_NAMES.iter().find(|(known, _)| *known == identifier).map_or(identifier, |(_, name)| name)
 }

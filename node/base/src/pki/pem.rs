@@ -13,7 +13,7 @@ use x509_cert::der::{Decode, Tag, Tagged};
 use zeroize::Zeroizing;
 
 use crate::crypto::secret_text;
-use crate::pki::key_type::{self, fields};
+use crate::pki::key_type::{self, sequence_fields};
 
 /// The maximum file size. A system CA bundle is about 250 KB.
 const MAX_BYTES: u64 = 16 << 20;
@@ -53,11 +53,11 @@ const UNSUPPORTED_FORMATS: &[UnsupportedFormat] = &[
 ];
 
 /// All certificates of a file, in its order.
-pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    certificates_in(&read(path)?)
+pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    parse_certificates(&read(path)?)
 }
 
-pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(crate) fn parse_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match found {
         Ok(found) if !found.is_empty() => Ok(found),
@@ -72,7 +72,7 @@ pub(crate) fn certificates_in(text: &[u8]) -> Result<Vec<CertificateDer<'static>
 }
 
 /// All revocation lists of a file.
-pub(crate) fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, String> {
+pub(crate) fn read_crls(path: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(&read(path)?).collect();
     match found {
         Ok(lists) if lists.is_empty() => Err("contains no PEM certificate revocation list (X509 CRL)".to_owned()),
@@ -109,12 +109,12 @@ fn missing_key(text: &[u8]) -> String {
 /// Whether the file for the certificate contains the key, and the other way around.
 pub(crate) fn are_swapped(cert: &Path, key: &Path) -> bool {
     read(cert).is_ok_and(|text| contains(&text, "PRIVATE KEY"))
-        && certificates(key).is_ok()
+        && read_certificates(key).is_ok()
         && private_key(key).is_err()
 }
 
 /// The chain as callers need it, with the certificate of this key in front; `None` if none of them belongs to the key.
-pub(crate) fn chain(
+pub(crate) fn order_chain(
     mut found: Vec<CertificateDer<'static>>,
     key: &PrivateKeyDer<'static>,
     provider: &CryptoProvider,
@@ -134,7 +134,7 @@ pub(crate) fn chain(
 }
 
 /// The server's own certificate in a chain that is not empty, in any order: the first one that issued none of the others.
-pub(crate) fn leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateDer<'static> {
+pub(crate) fn find_leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateDer<'static> {
     let parsed: Vec<Option<Certificate>> = found.iter().map(|der| Certificate::from_der(der).ok()).collect();
     let is_issuer = |one: &Certificate| {
         let subject = one.tbs_certificate().subject();
@@ -189,7 +189,7 @@ fn is_der_request(bytes: &[u8]) -> bool {
 
 /// The fields under the signature of a DER-encoded certificate or request.
 fn signed_fields(bytes: &[u8]) -> Option<Vec<AnyRef<'_>>> {
-    match fields(bytes)?[..] {
+    match sequence_fields(bytes)?[..] {
         [signed, _, signature] if signature.tag() == Tag::BitString => signed.decode_as().ok(),
         _ => None,
     }

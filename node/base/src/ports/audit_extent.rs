@@ -1,9 +1,9 @@
-//! The order of audit entries, and the part of its history that a node still stores.
+//! Types that describe an entry's position in the audit log, and the range of the log that a node still stores.
 
 /// Orders entries by time. Replicated entries with one timestamp have the same order on every node, so that the pages
 /// of a merged search neither skip nor repeat any.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct LinePosition {
+pub struct AuditPosition {
     pub time_ms: i64,
     tie: TieBreaker,
 }
@@ -14,9 +14,9 @@ enum TieBreaker {
     Local(i64),
 }
 
-impl LinePosition {
-    pub fn new(time_ms: i64, entry_id: Option<&str>, id: i64) -> LinePosition {
-        LinePosition {
+impl AuditPosition {
+    pub fn new(time_ms: i64, entry_id: Option<&str>, id: i64) -> AuditPosition {
+        AuditPosition {
             time_ms,
             tie: entry_id.map_or(TieBreaker::Local(id), |entry_id| TieBreaker::Replicated(entry_id.to_owned())),
         }

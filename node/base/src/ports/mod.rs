@@ -6,10 +6,10 @@ mod acceptor;
 mod audit_extent;
 mod audit_log;
 mod connector;
+mod directory_scan;
 mod probe;
-mod searched_line;
+mod searchable_entry;
 mod store_error;
-mod survey;
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -33,13 +33,13 @@ use zeroize::Zeroizing;
 
 pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
 pub use self::audit_extent::AuditExtent;
-pub use self::audit_extent::LinePosition;
+pub use self::audit_extent::AuditPosition;
 pub use self::audit_log::AuditLog;
 pub use self::connector::{Connector, OwnPorts};
+pub use self::directory_scan::{DirectoryScan, PendingBatch};
 pub use self::probe::ProbeReport;
-pub use self::searched_line::{LineKind, SearchableEntry};
+pub use self::searchable_entry::{AuditEntryKind, SearchableEntry};
 pub use self::store_error::StoreError;
-pub use self::survey::{DirectoryScan, PendingBatch};
 use crate::formats::mail_message::Message;
 
 /// A boxed future, so that ports are trait objects.
@@ -328,7 +328,7 @@ pub trait Directory: Send + Sync {
         None
     }
 
-    /// Begins the survey of one recheck; `None` if this directory supports no rechecks.
+    /// Starts the account scan of one recheck; `None` if this directory does not support rechecks.
     fn survey(&self) -> Option<Box<dyn DirectoryScan>> {
         None
     }

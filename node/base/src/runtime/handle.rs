@@ -1,5 +1,5 @@
-//! The handle by which the rest of a node reaches the driver: reads come from the published view, and questions go through a bounded queue. Callers
-//! and peers never wait for room in the queue.
+//! The handle through which the rest of a node accesses the replica's driver. Reads use the published view, and
+//! requests go through a bounded queue. Callers and peers are rejected instead of blocked when the queue is full.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use symbolon_core::gossip::Stats;
 use symbolon_core::login::CredentialNotice;
 use symbolon_core::mutants::mutate;
 use symbolon_core::replica::{Row, Table};
-use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
@@ -20,7 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::telemetry::{DriverLoad, FactLogger};
 
-/// The capacity of the driver's queue of questions and frames. When it is full, callers get "busy" and peers get 429.
+/// The capacity of the driver's queue of requests and frames. When it is full, callers get "busy" and peers get 429.
 pub const QUEUE_CAPACITY: usize = 1024;
 
 /// The most security notifications that wait for the mail queue. Further ones are logged and dropped.
@@ -29,25 +29,25 @@ const MAX_NOTICES: usize = 16_384;
 /// How long a reader of the audit log waits for pending entries to be written.
 const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The replica's type-erased answer to a question, and the peers that have stored its changes.
-pub type ReplicaAnswer = (Result<AnyAnswer, Unavailable>, Receipt);
+/// The replica's type-erased response to a request, and the peers that have stored its changes.
+pub type ReplicaResponse = (Result<AnyResponse, Unavailable>, Receipt);
 
 /// A message in the driver's queue.
-pub enum Input {
+pub enum DriverInput {
     Frame {
         /// The frame as received, still encrypted.
         bytes: Vec<u8>,
         /// The channel for the reply to the frame. It is dropped if the node is overloaded.
         reply: oneshot::Sender<Result<Vec<u8>, Reject>>,
     },
-    /// A caller's question.
+    /// A caller's request.
     Ask {
         actor: Actor,
         question: Box<dyn AnyQuestion>,
-        /// How many peers must store the change before the question is answered.
+        /// How many peers must store the change before the response is sent.
         concern: Option<WriteConcern>,
         /// Where the answer goes.
-        answer: oneshot::Sender<ReplicaAnswer>,
+        answer: oneshot::Sender<ReplicaResponse>,
     },
     /// A request for the statistics of gossip.
     Report {
@@ -69,10 +69,10 @@ pub enum Input {
     Reconfigure(Arc<Config>),
 }
 
-impl Input {
+impl DriverInput {
     /// Whether a caller waits for the replica's answer to this input.
     pub fn is_awaited(&self) -> bool {
-        matches!(self, Input::Ask { .. } | Input::Frame { .. } | Input::Report { .. })
+        matches!(self, DriverInput::Ask { .. } | DriverInput::Frame { .. } | DriverInput::Report { .. })
     }
 }
 
@@ -105,7 +105,7 @@ pub struct SharedState {
 #[derive(Clone)]
 pub struct Handle {
     shared: Arc<SharedState>,
-    inputs: mpsc::Sender<Input>,
+    inputs: mpsc::Sender<DriverInput>,
 }
 
 impl SharedState {
@@ -153,7 +153,7 @@ impl SharedState {
 
 impl Handle {
     /// A handle, and the end of its queue that the driver reads.
-    pub fn new(shared: Arc<SharedState>) -> (Handle, mpsc::Receiver<Input>) {
+    pub fn new(shared: Arc<SharedState>) -> (Handle, mpsc::Receiver<DriverInput>) {
         let (inputs, receiver) = mpsc::channel(QUEUE_CAPACITY);
         (Handle { shared, inputs }, receiver)
     }
@@ -168,12 +168,12 @@ impl Handle {
     }
 
     /// Reports the node as not ready because it will stop soon, so that load balancers send callers elsewhere. Requests that still come are served.
-    pub fn leave(&self) {
+    pub fn begin_drain(&self) {
         self.shared.leaving.store(true, Ordering::Relaxed);
     }
 
     /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
-    pub fn reasons(&self) -> Vec<(&'static str, String)> {
+    pub fn not_ready_reasons(&self) -> Vec<(&'static str, String)> {
         let mut reasons: Vec<_> = self.view().readiness.reported().cloned().collect();
         mutate!(ReadyWhileRefused, {
             reasons.clone_from(&self.view().readiness.reasons);
@@ -202,70 +202,72 @@ impl Handle {
         }
     }
 
-    /// Sends a question to the replica, and downcasts the answer to the question's answer type.
+    /// Sends a request to the replica, and downcasts the response to the request's response type.
     ///
     /// # Errors
     /// If the question was not decided.
-    pub async fn ask<Q: Question>(
+    pub async fn request<Q: Question>(
         &self,
         actor: Actor,
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
-        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        let (answer, receipt) = self.request_any(actor, Box::new(question), concern).await?;
         Ok((request::downcast_answer::<Q>(answer), receipt))
     }
 
-    /// The part of [`Handle::ask`] that is compiled once for all questions.
-    pub async fn ask_any(
+    /// The part of [`Handle::request`] that is compiled once for all request types.
+    pub async fn request_any(
         &self,
         actor: Actor,
         question: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
-    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
-        // The question is refused at once, so that the caller turns to another node. An answer after the next boot
+    ) -> Result<(AnyResponse, Receipt), Unavailable> {
+        // The request is rejected immediately, so that the caller tries another node. A response after the next boot
         // could contradict what the caller did at that node.
         if self.shared.is_down() {
-            return Err(down("the node's store is unavailable"));
+            return Err(down_error("the node's store is unavailable"));
         }
         let (answer, answered) = oneshot::channel();
-        let (answer, receipt) = match self.inputs.try_send(Input::Ask { actor, question, concern, answer }) {
-            Ok(()) => answered.await.map_err(|_| down("the node's store is unavailable, or the node is stopping"))?,
+        let (answer, receipt) = match self.inputs.try_send(DriverInput::Ask { actor, question, concern, answer }) {
+            Ok(()) => {
+                answered.await.map_err(|_| down_error("the node's store is unavailable, or the node is stopping"))?
+            }
             Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
-            Err(mpsc::error::TrySendError::Closed(_)) => return Err(down("the node is stopping")),
+            Err(mpsc::error::TrySendError::Closed(_)) => return Err(down_error("the node is stopping")),
         };
         Ok((answer?, receipt))
     }
 
     /// The statistics of gossip; `None` while the node is overloaded or stopping.
-    pub async fn report(&self) -> Option<Box<Stats>> {
+    pub async fn gossip_stats(&self) -> Option<Box<Stats>> {
         let (answer, report) = oneshot::channel();
-        self.inputs.try_send(Input::Report { answer }).ok()?;
+        self.inputs.try_send(DriverInput::Report { answer }).ok()?;
         report.await.ok()
     }
 
     /// Notifies the replica that a client is watching the cluster's status. If the queue is full, the notification is
     /// dropped, which is harmless.
-    pub fn watched(&self) {
-        self.inputs.try_send(Input::Watched).ok();
+    pub fn notify_status_watch(&self) {
+        self.inputs.try_send(DriverInput::Watched).ok();
     }
 
     /// Writes an audit log entry. If the queue is full, the entry is lost.
-    pub fn note(&self, line: &AuditEntry, at: Wall) {
+    pub fn write_audit_entry(&self, line: &AuditEntry, at: Wall) {
         let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(line.to_bytes()) };
-        self.inputs.try_send(Input::Note(row)).ok();
+        self.inputs.try_send(DriverInput::Note(row)).ok();
     }
 
-    /// Writes a peer's audit entry. Unlike [`Handle::note`], it waits for room in the queue.
+    /// Writes a peer's audit entry. Unlike [`Handle::write_audit_entry`], it waits for room in the queue.
     pub async fn copy_audit_entry(&self, key: Vec<u8>, line: Vec<u8>) {
-        self.inputs.send(Input::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
+        self.inputs.send(DriverInput::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
     }
 
     /// Waits until earlier audit log entries can be read. The wait is short, so that a hung disk does not block
     /// reading the entries already written.
     pub async fn flush_audit_log(&self) {
         let (answer, flushed) = oneshot::channel();
-        if self.inputs.try_send(Input::Noted { answer }).is_ok() {
+        if self.inputs.try_send(DriverInput::Noted { answer }).is_ok() {
             tokio::time::timeout(AUDIT_FLUSH_TIMEOUT, flushed).await.ok();
         }
     }
@@ -273,7 +275,7 @@ impl Handle {
     /// Accepts this node's clock as it stands, in the name of the operator.
     pub async fn accept_clock(&self) {
         // Sending fails only if the node is stopping, and then it needs no clock.
-        self.inputs.send(Input::AcceptClock).await.ok();
+        self.inputs.send(DriverInput::AcceptClock).await.ok();
     }
 
     /// Changes the configuration of the replica, also for later incarnations. `change` gets the present configuration, and concurrent changes wait
@@ -283,7 +285,7 @@ impl Handle {
         let config = Arc::new(change(&self.shared.config()));
         self.shared.config.store(config.clone());
         // Sending fails only if the node is stopping, and then it needs no configuration.
-        self.inputs.send(Input::Reconfigure(config)).await.ok();
+        self.inputs.send(DriverInput::Reconfigure(config)).await.ok();
     }
 
     /// How long a peer's frame may wait for its answer here. The peer waits a little longer, so that it receives the
@@ -293,9 +295,9 @@ impl Handle {
     }
 
     /// Hands a peer's frame to the replica.
-    pub async fn frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
+    pub async fn deliver_frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
         let (reply, answer) = oneshot::channel();
-        match self.inputs.try_send(Input::Frame { bytes, reply }) {
+        match self.inputs.try_send(DriverInput::Frame { bytes, reply }) {
             Ok(()) => answer.await.map_err(|_| ReplyError::Busy)?.map_err(ReplyError::Rejected),
             Err(mpsc::error::TrySendError::Full(_)) => Err(ReplyError::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(ReplyError::Stopped),
@@ -303,10 +305,13 @@ impl Handle {
     }
 }
 
-fn down(reason: &str) -> Unavailable {
+fn down_error(reason: &str) -> Unavailable {
     Unavailable::Down(reason.into())
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{QUEUE_CAPACITY as QUEUE, ReplyError as Unanswered, SharedState as Shared};
+pub use self::{
+    DriverInput as Input, QUEUE_CAPACITY as QUEUE, ReplicaResponse as ReplicaAnswer, ReplyError as Unanswered,
+    SharedState as Shared,
+};

@@ -1,11 +1,11 @@
-//! The signal by which the tasks of a node learn that it stops. This module ends no task itself.
+//! The shutdown signal for a node's tasks. Each task watches it and stops itself.
 
 use std::sync::Arc;
 
 use tokio::sync::{Semaphore, watch};
 
 /// Resolves when `stop` becomes true or its sender is gone.
-pub async fn stopped(stop: &mut watch::Receiver<bool>) {
+pub async fn wait_for_stop(stop: &mut watch::Receiver<bool>) {
     // An error means that the sender is gone, which also means stop.
     stop.wait_for(|stop| *stop).await.map(drop).unwrap_or_default();
 }

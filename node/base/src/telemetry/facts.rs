@@ -1,9 +1,10 @@
-//! Turns the facts that a replica reports into log lines and counters.
+//! Converts the replica's events ([`Fact`]) into log messages and counters.
 
 use metrics::Counter;
 use symbolon_core::admin::{EndSession, EndSessions, RevokeEverything};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+use symbolon_core::request::Actor;
 use symbolon_core::request::Question;
 use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
@@ -33,7 +34,8 @@ pub struct FactLogger {
 impl FactLogger {
     /// Registers the counters with `meters`.
     pub fn new(meters: &Metrics) -> FactLogger {
-        let ended = |(question, whose)| (question, meters.count("symbolon_sessions_ended_total", [("of", whose)]));
+        let ended =
+            |(question, whose)| (question, meters.labeled_counter("symbolon_sessions_ended_total", [("of", whose)]));
         FactLogger {
             changes: meters.counter("symbolon_changes_total"),
             merged_cells: meters.counter("symbolon_merged_cells_total"),
@@ -54,19 +56,19 @@ impl FactLogger {
     }
 
     /// Logs how many lines about refused frames were left out. Must be called every few seconds.
-    pub fn upkeep(&self, now: Instant) {
-        self.refusals.upkeep(now);
+    pub fn flush_suppressed(&self, now: Instant) {
+        self.refusals.flush_suppressed(now);
     }
 
     /// Reports that the store failed, or cannot be reopened.
     pub fn store_failed(&self, problem: &str) {
         self.persist_errors.increment(1);
-        self.outage.failed(problem);
+        self.outage.report_failure(problem);
     }
 
     /// Records whether the replica is down after a store failure, or is running again.
     pub fn store_is_down(&self, is_down: bool) {
-        self.outage.set(is_down);
+        self.outage.set_down(is_down);
     }
 
     fn count_change(&self, request: &str) {
@@ -76,15 +78,19 @@ impl FactLogger {
         }
     }
 
+    fn log_change(&self, actor: &Actor, request: &str, subject: &str, request_id: Option<&str>) {
+        // The driver reports the change once it is durable, outside the request's task.
+        let _span = super::request_span(request_id).entered();
+        self.count_change(request);
+        info!(actor = %actor, request, subject, "changed");
+    }
+
     /// Logs one fact, and counts it if it has a counter.
-    pub fn note(&self, fact: &Fact) {
+    pub fn log_event(&self, fact: &Fact) {
         match fact {
             Fact::Booted { incarnation, cells } => info!(incarnation = incarnation.0, cells, "booted"),
             Fact::Changed { actor, request, subject, request_id } => {
-                // The driver reports the change once it is durable, outside the request's task.
-                let _span = super::request_span(request_id.as_deref()).entered();
-                self.count_change(request);
-                info!(actor = %actor, request, subject, "changed");
+                self.log_change(actor, request, subject, request_id.as_deref());
             }
             Fact::CredentialsChanged { .. } => {}
             Fact::Merged { from, cells, full } => {
@@ -97,7 +103,7 @@ impl FactLogger {
                 self.learned.increment(*entries as u64);
                 debug!(%from, entries, "received revocations");
             }
-            Fact::Rejected { from, reason } => self.refusals.note(*from, *reason),
+            Fact::Rejected { from, reason } => self.refusals.log_rejection(*from, *reason),
             Fact::RoundFailed { with, reason } => debug!(%with, reason = failure_reason(*reason), "exchange failed"),
             Fact::PeerLost { peer, name, reason, silent_ms } => {
                 warn!(%peer, %name, reason = failure_reason(*reason), silent_s = silent_ms / 1000, "peer is unreachable");

@@ -9,7 +9,7 @@ use symbolon_core::gossip::Stats;
 use symbolon_core::time::Wall;
 
 use super::Metrics;
-use super::meters::{METADATA, key};
+use super::meters::{METADATA, metric_key};
 
 /// The last values read from the counters of one incarnation of the replica.
 #[derive(Default)]
@@ -20,13 +20,13 @@ pub(super) struct CounterSnapshot {
 
 impl Metrics {
     /// Adds the increase of the replica's gossip counters since the last reading to the metrics.
-    pub(super) fn gossip(&self, stats: &Stats) {
+    pub(super) fn record_gossip_stats(&self, stats: &Stats) {
         let mut snapshot = self.last_snapshot.lock().unwrap_or_else(PoisonError::into_inner);
         if snapshot.started_at != stats.started_at {
             *snapshot = CounterSnapshot { started_at: stats.started_at, counts: BTreeMap::new() };
         }
         let mut count = |name, labels: &[(&'static str, &str)], value: u64| {
-            let key = key(name, labels);
+            let key = metric_key(name, labels);
             let before = snapshot.counts.insert(key.clone(), value).unwrap_or_default();
             self.recorder.register_counter(&key, &METADATA).increment(value.saturating_sub(before));
         };
@@ -48,12 +48,12 @@ impl Metrics {
             count("symbolon_peer_frames_out_total", &labels, peer.frames_out);
             count("symbolon_peer_skips_total", &labels, peer.skips);
             count("symbolon_peer_rejects_total", &labels, peer.rejects.values().sum());
-            self.labelled("symbolon_peer_lag_ops", &labels).set(peer.lag_ops as f64);
+            self.labeled_gauge("symbolon_peer_lag_ops", &labels).set(peer.lag_ops as f64);
             if let Some(last) = peer.last_exchange {
-                self.labelled("symbolon_peer_last_exchange_seconds", &labels).set(last.0 as f64 / 1e3);
+                self.labeled_gauge("symbolon_peer_last_exchange_seconds", &labels).set(last.0 as f64 / 1e3);
             }
             if let Some(offset_ms) = peer.clock_offset_ms {
-                self.labelled("symbolon_peer_clock_offset_seconds", &labels).set(offset_ms as f64 / 1e3);
+                self.labeled_gauge("symbolon_peer_clock_offset_seconds", &labels).set(offset_ms as f64 / 1e3);
             }
         }
     }

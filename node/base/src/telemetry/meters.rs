@@ -12,7 +12,8 @@ use super::gossip::CounterSnapshot;
 use crate::ports::DiskSpace;
 
 /// Upper bounds of the latency buckets, in seconds.
-const BUCKETS: [f64; 12] = [0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.05, 0.25, 1.0, 5.0];
+const LATENCY_BUCKETS: [f64; 12] =
+    [0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.05, 0.25, 1.0, 5.0];
 /// HTTP statuses with a counter of their own. All others are counted as status 0.
 const STATUSES: [u16; 20] =
     [200, 201, 202, 204, 400, 401, 403, 404, 405, 408, 409, 413, 415, 421, 426, 429, 500, 502, 503, 0];
@@ -20,7 +21,7 @@ pub(super) const METADATA: Metadata<'static> = Metadata::new("symbolon", Level::
 
 /// The group of endpoints by which requests are counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
+pub enum RouteGroup {
     Token,
     Introspect,
     Revoke,
@@ -35,19 +36,19 @@ pub enum Route {
     ForwardAuth,
 }
 
-const ROUTES: [(Route, &str); 12] = [
-    (Route::Token, "token"),
-    (Route::Introspect, "introspect"),
-    (Route::Revoke, "revoke"),
-    (Route::Jwks, "jwks"),
-    (Route::Discovery, "discovery"),
-    (Route::Session, "session"),
-    (Route::Admin, "admin"),
-    (Route::Sync, "sync"),
-    (Route::Gossip, "gossip"),
-    (Route::Ops, "ops"),
-    (Route::Other, "other"),
-    (Route::ForwardAuth, "forward_auth"),
+const ROUTES: [(RouteGroup, &str); 12] = [
+    (RouteGroup::Token, "token"),
+    (RouteGroup::Introspect, "introspect"),
+    (RouteGroup::Revoke, "revoke"),
+    (RouteGroup::Jwks, "jwks"),
+    (RouteGroup::Discovery, "discovery"),
+    (RouteGroup::Session, "session"),
+    (RouteGroup::Admin, "admin"),
+    (RouteGroup::Sync, "sync"),
+    (RouteGroup::Gossip, "gossip"),
+    (RouteGroup::Ops, "ops"),
+    (RouteGroup::Other, "other"),
+    (RouteGroup::ForwardAuth, "forward_auth"),
 ];
 
 /// All metrics of one node.
@@ -71,31 +72,32 @@ pub struct DriverLoad {
     pub writes: u64,
 }
 
-impl Route {
+impl RouteGroup {
     /// The group to which a path belongs.
-    pub fn of(path: &str) -> Route {
+    pub fn from_path(path: &str) -> RouteGroup {
         match path {
-            "/token" => Route::Token,
-            "/introspect" => Route::Introspect,
-            "/revoke" => Route::Revoke,
-            "/jwks" | "/.well-known/jwks.json" | "/api/pkeys" => Route::Jwks,
-            "/livez" | "/readyz" | "/metrics" => Route::Ops,
-            "/api/gossip/sync" => Route::Sync,
-            _ if path.starts_with("/forward-auth/") => Route::ForwardAuth,
-            _ if path.starts_with("/.well-known/") => Route::Discovery,
-            _ if path.starts_with("/realms/") && path.contains("/.well-known/") => Route::Discovery,
-            "/api/login" | "/api/refresh" => Route::Session,
-            _ if path.starts_with("/api/auth/") => Route::Session,
-            _ if path.starts_with("/api/admin/") => Route::Admin,
-            _ if path.starts_with("/api/gossip/") => Route::Gossip,
-            _ => Route::Other,
+            "/token" => RouteGroup::Token,
+            "/introspect" => RouteGroup::Introspect,
+            "/revoke" => RouteGroup::Revoke,
+            "/jwks" | "/.well-known/jwks.json" | "/api/pkeys" => RouteGroup::Jwks,
+            "/livez" | "/readyz" | "/metrics" => RouteGroup::Ops,
+            "/api/gossip/sync" => RouteGroup::Sync,
+            _ if path.starts_with("/forward-auth/") => RouteGroup::ForwardAuth,
+            _ if path.starts_with("/.well-known/") => RouteGroup::Discovery,
+            _ if path.starts_with("/realms/") && path.contains("/.well-known/") => RouteGroup::Discovery,
+            "/api/login" | "/api/refresh" => RouteGroup::Session,
+            _ if path.starts_with("/api/auth/") => RouteGroup::Session,
+            _ if path.starts_with("/api/admin/") => RouteGroup::Admin,
+            _ if path.starts_with("/api/gossip/") => RouteGroup::Gossip,
+            _ => RouteGroup::Other,
         }
     }
 }
 
 impl Default for Metrics {
     fn default() -> Metrics {
-        let recorder = PrometheusBuilder::new().set_buckets(&BUCKETS).expect("there are buckets").build_recorder();
+        let recorder =
+            PrometheusBuilder::new().set_buckets(&LATENCY_BUCKETS).expect("there are buckets").build_recorder();
         let latency = ROUTES.map(|(_, name)| {
             let key = Key::from_parts("symbolon_request_duration_seconds", vec![Label::new("route", name)]);
             recorder.register_histogram(&key, &METADATA)
@@ -115,13 +117,17 @@ impl Metrics {
     }
 
     /// A counter whose labels are fixed at compile time, so that callers cannot create more time series.
-    pub fn count<const N: usize>(&self, name: &'static str, labels: [(&'static str, &'static str); N]) -> Counter {
+    pub fn labeled_counter<const N: usize>(
+        &self,
+        name: &'static str,
+        labels: [(&'static str, &'static str); N],
+    ) -> Counter {
         let labels = labels.map(|(name, value)| Label::from_static_parts(name, value)).to_vec();
         self.recorder.register_counter(&Key::from_parts(name, labels), &METADATA)
     }
 
     /// Counts one request.
-    pub fn request(&self, route: Route, status: u16, micros: u64) {
+    pub fn record_request(&self, route: RouteGroup, status: u16, micros: u64) {
         let status_index = STATUSES.iter().position(|known| *known == status).unwrap_or(STATUSES.len() - 1);
         let route_index = route as usize;
         self.requests[route_index][status_index]
@@ -138,86 +144,88 @@ impl Metrics {
 
     /// Counts a handshake of the replica link, by this node's side and by outcome.
     pub fn link_handshake(&self, side: &'static str, outcome: &'static str) {
-        let key = key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
+        let key = metric_key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
         self.recorder.register_counter(&key, &METADATA).increment(1);
     }
 
     /// Counts a mail by its delivery outcome.
-    pub fn mail(&self, outcome: &'static str) {
-        self.recorder.register_counter(&key("symbolon_mails_total", &[("outcome", outcome)]), &METADATA).increment(1);
+    pub fn count_mail(&self, outcome: &'static str) {
+        self.recorder
+            .register_counter(&metric_key("symbolon_mails_total", &[("outcome", outcome)]), &METADATA)
+            .increment(1);
     }
 
     /// Sets the gauge of open replica links.
-    pub fn links(&self, open: usize) {
-        self.gauge("symbolon_links", open as f64);
+    pub fn set_open_links(&self, open: usize) {
+        self.set_gauge("symbolon_links", open as f64);
     }
 
     /// Sets the gauge for the expiry time of the certificate that callers see.
-    pub fn certificate_ends(&self, at: Wall) {
-        self.gauge("symbolon_certificate_expiry_timestamp_seconds", at.seconds() as f64);
+    pub fn set_certificate_expiry(&self, at: Wall) {
+        self.set_gauge("symbolon_certificate_expiry_timestamp_seconds", at.seconds() as f64);
         // The released name.
-        self.gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
+        self.set_gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
     }
 
     /// Sets the metrics of the ACME client. The counts of orders are totals since the start.
-    pub fn acme(&self, expiry: Option<Wall>, next_order: Option<Wall>, (issued, failed): (u64, u64)) {
+    pub fn set_acme_metrics(&self, expiry: Option<Wall>, next_order: Option<Wall>, (issued, failed): (u64, u64)) {
         let seconds = |at: Option<Wall>| at.map_or(0.0, |at| at.seconds() as f64);
-        self.gauge("symbolon_acme_certificate_expiry_timestamp_seconds", seconds(expiry));
-        self.gauge("symbolon_acme_next_order_timestamp_seconds", seconds(next_order));
-        self.count("symbolon_acme_orders_total", [("outcome", "ok")]).absolute(issued);
-        self.count("symbolon_acme_orders_total", [("outcome", "failed")]).absolute(failed);
+        self.set_gauge("symbolon_acme_certificate_expiry_timestamp_seconds", seconds(expiry));
+        self.set_gauge("symbolon_acme_next_order_timestamp_seconds", seconds(next_order));
+        self.labeled_counter("symbolon_acme_orders_total", [("outcome", "ok")]).absolute(issued);
+        self.labeled_counter("symbolon_acme_orders_total", [("outcome", "failed")]).absolute(failed);
     }
 
     /// Moves samples into their buckets. Must be called every few seconds, since samples use memory until then.
-    pub fn upkeep(&self) {
+    pub fn drain_histograms(&self) {
         self.handle.run_upkeep();
     }
 
     /// Sets the gauges for the numbers of users, apps and groups.
-    pub fn members(&self, [users, apps, groups]: [u64; 3]) {
-        self.gauge("symbolon_users", users as f64);
-        self.gauge("symbolon_apps", apps as f64);
-        self.gauge("symbolon_groups", groups as f64);
+    pub fn set_object_counts(&self, [users, apps, groups]: [u64; 3]) {
+        self.set_gauge("symbolon_users", users as f64);
+        self.set_gauge("symbolon_apps", apps as f64);
+        self.set_gauge("symbolon_groups", groups as f64);
     }
 
     /// Sets the gauges for the size of the database and the free disk space.
     pub fn disk_space(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
-        self.gauge("symbolon_database_bytes", used_bytes as f64);
-        self.gauge("symbolon_disk_free_bytes", free_bytes as f64);
+        self.set_gauge("symbolon_database_bytes", used_bytes as f64);
+        self.set_gauge("symbolon_disk_free_bytes", free_bytes as f64);
     }
 
     /// Renders all metrics as Prometheus text. The gauges show the current state of the driver, the view and gossip.
     pub fn render(&self, load: DriverLoad, view: &View, is_ready: bool, stats: Option<&Stats>) -> String {
-        self.gauge("symbolon_queue_depth", load.queued as f64);
-        self.gauge("symbolon_open_calls", load.calls as f64);
-        self.gauge("symbolon_open_writes", load.writes as f64);
-        self.gauge("symbolon_view_cells", view.cells.len() as f64);
-        self.gauge("symbolon_view_nodes", view.nodes.len() as f64);
-        self.gauge("symbolon_ready", f64::from(u8::from(is_ready)));
+        self.set_gauge("symbolon_queue_depth", load.queued as f64);
+        self.set_gauge("symbolon_open_calls", load.calls as f64);
+        self.set_gauge("symbolon_open_writes", load.writes as f64);
+        self.set_gauge("symbolon_view_cells", view.cells.len() as f64);
+        self.set_gauge("symbolon_view_nodes", view.nodes.len() as f64);
+        self.set_gauge("symbolon_ready", f64::from(u8::from(is_ready)));
         if let Some(bytes) = resident_bytes() {
-            self.gauge("process_resident_memory_bytes", bytes as f64);
+            self.set_gauge("process_resident_memory_bytes", bytes as f64);
         }
         if let Some(stats) = stats {
-            self.gossip(stats);
+            self.record_gossip_stats(stats);
         }
-        self.counted()
+        self.render_recorded()
     }
 
     /// Renders the metrics recorded so far, without reading the node's current state.
-    pub fn counted(&self) -> String {
+    pub fn render_recorded(&self) -> String {
         self.handle.render()
     }
 
-    fn gauge(&self, name: &'static str, value: f64) {
-        self.labelled(name, &[]).set(value);
+    fn set_gauge(&self, name: &'static str, value: f64) {
+        self.labeled_gauge(name, &[]).set(value);
     }
 
-    pub(super) fn labelled(&self, name: &'static str, labels: &[(&'static str, &str)]) -> Gauge {
-        self.recorder.register_gauge(&key(name, labels), &METADATA)
+    pub(super) fn labeled_gauge(&self, name: &'static str, labels: &[(&'static str, &str)]) -> Gauge {
+        self.recorder.register_gauge(&metric_key(name, labels), &METADATA)
     }
 }
 
-pub(super) fn key(name: &'static str, labels: &[(&'static str, &str)]) -> Key {
+pub(super) fn metric_key(name: &'static str, labels: &[(&'static str, &str)]) -> Key {
     Key::from_parts(name, labels.iter().map(|(k, v)| Label::new(*k, (*v).to_owned())).collect::<Vec<_>>())
 }
 

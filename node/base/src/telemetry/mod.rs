@@ -1,4 +1,4 @@
-//! Logs and metrics for operators, made from the facts that the replica reports. It makes no decisions.
+//! Logs and metrics for operators, derived from the events that the replica reports.
 //!
 //! The log levels have fixed meanings. ERROR: something is broken, and a person must act. WARN: something went wrong
 //! and was handled. INFO: an event that operators want to know about. DEBUG: details for finding the cause of a
@@ -17,11 +17,13 @@ mod sign_ins;
 pub use facts::FactLogger;
 pub use info_gauges::InfoGauges;
 pub use log::{LogLevel, start as start_logging};
-pub use meters::{DriverLoad, Metrics, Route};
+pub use meters::{DriverLoad, Metrics, RouteGroup};
 pub(crate) use request_id::request_span;
 pub use request_id::{RequestId, RequestIdGenerator};
 pub use sign_ins::{OK, SignInMethod};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DriverLoad as Load, FactLogger as Facts, InfoGauges as Present, Metrics as Meters};
+pub use self::{
+    DriverLoad as Load, FactLogger as Facts, InfoGauges as Present, Metrics as Meters, RouteGroup as Route,
+};

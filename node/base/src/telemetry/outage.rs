@@ -8,14 +8,14 @@ use tokio::time::Instant;
 use tracing::{error, info};
 
 /// The same problem is logged again after this time.
-const PERIOD: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What was last logged about a store that fails.
 #[derive(Default)]
-pub(super) struct StoreOutage(Mutex<State>);
+pub(super) struct StoreOutage(Mutex<OutageState>);
 
 #[derive(Default)]
-struct State {
+struct OutageState {
     /// Whether no replica runs.
     is_down: bool,
     last_logged: Option<LoggedFailure>,
@@ -29,11 +29,11 @@ struct LoggedFailure {
 
 impl StoreOutage {
     /// Reports that the store failed, or cannot be reopened.
-    pub(super) fn failed(&self, problem: &str) {
+    pub(super) fn report_failure(&self, problem: &str) {
         let (mut state, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         let same = state.last_logged.as_mut().filter(|logged| logged.problem == problem);
         let left_out = match same {
-            Some(logged) if now.saturating_duration_since(logged.at) < PERIOD => {
+            Some(logged) if now.saturating_duration_since(logged.at) < LOG_INTERVAL => {
                 logged.suppressed += 1;
                 return;
             }
@@ -47,7 +47,7 @@ impl StoreOutage {
     }
 
     /// Notes whether the replica is down.
-    pub(super) fn set(&self, is_down: bool) {
+    pub(super) fn set_down(&self, is_down: bool) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut state.is_down, is_down) && !is_down {
             state.last_logged = None;

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tracing::{debug, warn};
 
 /// For each sender and reason, the first refusal is logged at once. The others follow in one line after this time.
-const PERIOD: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Refusals that were logged lately, by sender and reason.
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct LogWindow {
 
 impl LoggedRefusals {
     /// Logs a refused frame, or counts it if there was a line for the same sender and reason lately.
-    pub(super) fn note(&self, from: Option<NodeId>, reason: Reject) {
+    pub(super) fn log_rejection(&self, from: Option<NodeId>, reason: Reject) {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(logged) = logged.get_mut(&(from, reason)) {
             logged.left_out += 1;
@@ -38,10 +38,10 @@ impl LoggedRefusals {
     }
 
     /// Logs how many lines were left out. Must be called every few seconds.
-    pub(super) fn upkeep(&self, now: Instant) {
+    pub(super) fn flush_suppressed(&self, now: Instant) {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         logged.retain(|(from, reason), logged| {
-            if now.saturating_duration_since(logged.at) < PERIOD {
+            if now.saturating_duration_since(logged.at) < LOG_INTERVAL {
                 return true;
             }
             let LogWindow { left_out, .. } = std::mem::replace(logged, LogWindow { at: now, left_out: 0 });

@@ -6,7 +6,7 @@ use super::Metrics;
 
 const SIGN_INS: &str = "symbolon_sign_ins_total";
 const SECOND_FACTORS: &str = "symbolon_second_factors_total";
-const TOKENS: &str = "symbolon_tokens_total";
+const TOKENS_METRIC: &str = "symbolon_tokens_total";
 
 /// The outcome label of every successful operation.
 pub const OK: &str = "ok";
@@ -63,35 +63,35 @@ impl SignInMethod {
 impl Metrics {
     /// Counts a sign-in by its method, and by its outcome: success or the reason for refusal.
     pub fn sign_in(&self, method: SignInMethod, outcome: &'static str) {
-        self.count(SIGN_INS, [("way", method.name()), ("outcome", outcome)]).increment(1);
+        self.labeled_counter(SIGN_INS, [("way", method.name()), ("outcome", outcome)]).increment(1);
     }
 
     /// Counts a second-factor attempt by its kind and outcome.
     pub fn second_factor(&self, kind: &'static str, outcome: &'static str) {
-        self.count(SECOND_FACTORS, [("kind", kind), ("outcome", outcome)]).increment(1);
+        self.labeled_counter(SECOND_FACTORS, [("kind", kind), ("outcome", outcome)]).increment(1);
     }
 
     /// Counts a token request by its `grant_type` and outcome.
-    pub fn token(&self, grant_type: Option<&str>, outcome: &'static str) {
+    pub fn count_token(&self, grant_type: Option<&str>, outcome: &'static str) {
         let grant = grant_type.and_then(Grant::parse).map_or("unknown", grant_label);
-        self.token_by(grant, outcome);
+        self.count_token_by_method(grant, outcome);
     }
 
     /// Counts a token request under a label that need not be an OAuth grant, such as a password login.
-    pub fn token_by(&self, method: &'static str, outcome: &'static str) {
-        self.count(TOKENS, [("grant", method), ("outcome", outcome)]).increment(1);
+    pub fn count_token_by_method(&self, method: &'static str, outcome: &'static str) {
+        self.labeled_counter(TOKENS_METRIC, [("grant", method), ("outcome", outcome)]).increment(1);
     }
 
     /// Creates the usual counters with the value 0. Prometheus sees no increase in a counter that appears with its first event.
     pub(super) fn init_counters(&self) {
         for method in SignInMethod::ALL {
             for outcome in method.initial_outcomes() {
-                self.count(SIGN_INS, [("way", method.name()), ("outcome", *outcome)]).increment(0);
+                self.labeled_counter(SIGN_INS, [("way", method.name()), ("outcome", *outcome)]).increment(0);
             }
         }
-        self.count(SECOND_FACTORS, [("kind", "code"), ("outcome", OK)]).increment(0);
+        self.labeled_counter(SECOND_FACTORS, [("kind", "code"), ("outcome", OK)]).increment(0);
         for grant in grants::ALL {
-            self.count(TOKENS, [("grant", grant_label(grant)), ("outcome", OK)]).increment(0);
+            self.labeled_counter(TOKENS_METRIC, [("grant", grant_label(grant)), ("outcome", OK)]).increment(0);
         }
     }
 }

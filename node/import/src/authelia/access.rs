@@ -58,7 +58,7 @@ impl<'a> Rule<'a> {
     pub fn read(rule: Field<'a>, default: Option<Policy>) -> Result<Self, Note> {
         let mut subjects = Vec::new();
         for alternative in rule.get("subject")?.items() {
-            subjects.push(match alternative.texts()?[..] {
+            subjects.push(match alternative.text_list()?[..] {
                 [text] => match text.split_once(':') {
                     Some(("user", name)) => Subject::User(name.trim()),
                     Some(("group", name)) => Subject::Group(name.trim()),
@@ -98,7 +98,7 @@ pub struct Access<'a> {
 
 impl<'a> Access<'a> {
     /// The equivalent of these rules, followed by a default policy.
-    pub fn of(rules: &[&Rule<'a>], default: Policy) -> Self {
+    pub fn from_rules(rules: &[&Rule<'a>], default: Policy) -> Self {
         let end = rules.iter().position(|rule| rule.is_final());
         let default = end.map_or(default, |end| rules[end].policy);
         let mut rules = &rules[..end.unwrap_or(rules.len())];
@@ -128,7 +128,7 @@ impl<'a> Access<'a> {
         for rule in rules {
             let refuse = |problem: &str| Err(format!("the rule at {} {problem}", rule.location));
             if let Some(condition) = rule.conditions.first() {
-                return refuse(&format!("depends on {}", crate::representable::quoted(condition)));
+                return refuse(&format!("depends on {}", crate::representable::quote_name(condition)));
             }
             for subject in &rule.subjects {
                 match (subject, rule.policy) {

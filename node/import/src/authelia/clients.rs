@@ -9,7 +9,7 @@ use super::access::{Access, Policy, Rule};
 use super::field::Field;
 use super::users::Secret;
 use super::{Config, MAX_APPS, Reader};
-use crate::representable::{DEVICE_GRANT, STANDARD_SCOPES, check_redirect_uri, is_https_url, quoted};
+use crate::representable::{DEVICE_GRANT, STANDARD_SCOPES, check_redirect_uri, is_https_url, quote_name};
 
 const GRANTS: [&str; 4] = ["authorization_code", "client_credentials", "refresh_token", DEVICE_GRANT];
 /// The options that are converted, or that make no difference here. Others are noted unless they are `none`.
@@ -26,12 +26,12 @@ const KNOWN_KEYS: &[&str] = &[
 ];
 
 /// The path of one of the provider's options.
-pub fn oidc(key: &str) -> [&str; 3] {
+pub fn oidc_option_path(key: &str) -> [&str; 3] {
     ["identity_providers", "oidc", key]
 }
 
 /// A client during its conversion.
-struct Client<'a> {
+struct ClientConverter<'a> {
     field: Field<'a>,
     profile: Map<String, Value>,
     notes: Vec<String>,
@@ -39,23 +39,23 @@ struct Client<'a> {
 
 impl Reader {
     pub(super) fn read_clients<'a>(&mut self, config: &Config<'a>) -> Result<(), Note> {
-        let clients = config.get(&oidc("clients"))?;
+        let clients = config.get(&oidc_option_path("clients"))?;
         if clients.items().len() > MAX_APPS {
             return Err(clients.error(&format!("has more than {MAX_APPS} entries")));
         }
         let mut policies = BTreeMap::from([
-            ("one_factor", Access::of(&[], Policy::OneFactor)),
-            ("two_factor", Access::of(&[], Policy::TwoFactor)),
+            ("one_factor", Access::from_rules(&[], Policy::OneFactor)),
+            ("two_factor", Access::from_rules(&[], Policy::TwoFactor)),
         ]);
-        for policy in config.get(&oidc("authorization_policies"))?.entries()? {
+        for policy in config.get(&oidc_option_path("authorization_policies"))?.entries()? {
             let rules =
                 policy.get("rules")?.items().into_iter().map(|rule| Rule::read(rule, Some(Policy::TwoFactor)));
             let rules: Vec<Rule<'a>> = rules.collect::<Result<_, _>>()?;
             let default = Policy::read(policy.get("default_policy")?, Some(Policy::TwoFactor))?;
-            policies.entry(policy.key()).or_insert(Access::of(&Vec::from_iter(&rules), default));
+            policies.entry(policy.key()).or_insert(Access::from_rules(&Vec::from_iter(&rules), default));
         }
         let mut scopes = BTreeSet::new();
-        self.each(clients.items(), |reader, field| {
+        self.read_each(clients.items(), |reader, field| {
             let policy = field.get("authorization_policy")?;
             let name = Some(policy.text()?).filter(|name| !name.is_empty()).unwrap_or("two_factor");
             let access = policies.get(name).ok_or_else(|| policy.error("names a policy that is not defined"))?;
@@ -75,15 +75,15 @@ impl Reader {
         config: &Config<'a>,
         scopes: &mut BTreeSet<&'a str>,
     ) -> Result<ImportedApp, Note> {
-        let id = field.renamed("client_id", "id")?.required()?;
-        let name = field.renamed("client_name", "description")?.text()?.trim();
-        let mut client = Client { field, profile: Map::new(), notes: Vec::new() };
+        let id = field.get_or_legacy("client_id", "id")?.required_text()?;
+        let name = field.get_or_legacy("client_name", "description")?.text()?.trim();
+        let mut client = ClientConverter { field, profile: Map::new(), notes: Vec::new() };
         client.set("client_name", if name.is_empty() { id } else { name });
-        let secret = client.authentication()?;
+        let secret = client.convert_authentication()?;
         scopes.extend(client.grants_and_scopes()?);
-        client.requests(config)?;
-        client.tokens(config)?;
-        let sector = field.renamed("sector_identifier_uri", "sector_identifier")?.text()?;
+        client.convert_request_options(config)?;
+        client.convert_token_options(config)?;
+        let sector = field.get_or_legacy("sector_identifier_uri", "sector_identifier")?.text()?;
         if !sector.is_empty() {
             self.sectors.entry(sector.into()).or_default().push(id.into());
             client.set("subject_type", "pairwise");
@@ -93,11 +93,11 @@ impl Reader {
         }
         for option in field.entries()?.into_iter().filter(|option| !KNOWN_KEYS.contains(&option.key())) {
             if !option.items().is_empty() && !matches!(option.text(), Ok("" | "none")) {
-                client.notes.push(format!("the option {} is not imported", quoted(option.key())));
+                client.notes.push(format!("the option {} is not imported", quote_name(option.key())));
             }
         }
         let location = field.location_of(id);
-        client.notes.into_iter().for_each(|message| self.note(&location, message));
+        client.notes.into_iter().for_each(|message| self.add_note(&location, message));
         let (profile, Secret { plain, hash }) = (client.profile, secret);
         Ok(ImportedApp {
             location,
@@ -110,19 +110,19 @@ impl Reader {
     }
 }
 
-impl<'a> Client<'a> {
+impl<'a> ClientConverter<'a> {
     fn set(&mut self, key: &str, value: impl Into<Value>) {
         self.profile.insert(key.into(), value.into());
     }
 
     /// Sets the authentication method, and returns the secret if the method has one.
-    fn authentication(&mut self) -> Result<Secret, Note> {
+    fn convert_authentication(&mut self) -> Result<Secret, Note> {
         let (field, keys) = (self.field.get("token_endpoint_auth_method")?, self.field.get("jwks_uri")?.text()?);
         if is_https_url(keys) {
             self.set("jwks_uri", keys);
         }
         let method = match field.text()? {
-            _ if self.field.get("public")?.flag()? => "none",
+            _ if self.field.get("public")?.as_bool()? => "none",
             "" => "client_secret_basic",
             "private_key_jwt" if !is_https_url(keys) => {
                 let problem = "the client's public keys are not imported, so it cannot authenticate: set jwks and \
@@ -137,7 +137,7 @@ impl<'a> Client<'a> {
             _ => return Err(field.error("is not a method for a confidential client")),
         };
         self.set("token_endpoint_auth_method", method);
-        let secret = self.field.renamed("client_secret", "secret")?;
+        let secret = self.field.get_or_legacy("client_secret", "secret")?;
         let is_variable = |text: &str| text.starts_with('$') && text.matches('$').count() == 1;
         if !method.starts_with("client_secret") {
             Ok(Secret::default())
@@ -155,7 +155,7 @@ impl<'a> Client<'a> {
 
     /// Sets the grant types and scopes, and returns the scopes.
     fn grants_and_scopes(&mut self) -> Result<BTreeSet<&'a str>, Note> {
-        let mut grants = self.field.get("grant_types")?.texts()?;
+        let mut grants = self.field.get("grant_types")?.text_list()?;
         if grants.is_empty() {
             grants.push("authorization_code");
             // Until version 4.38 renamed `id`, refresh tokens were allowed by default.
@@ -163,12 +163,12 @@ impl<'a> Client<'a> {
         }
         let (grants, others): (Vec<_>, Vec<_>) = grants.into_iter().partition(|grant| GRANTS.contains(grant));
         self.notes
-            .extend(others.into_iter().map(|grant| format!("the grant type {} is not imported", quoted(grant))));
-        if self.field.get("response_types")?.texts()?.iter().any(|kind| *kind != "code") {
+            .extend(others.into_iter().map(|grant| format!("the grant type {} is not imported", quote_name(grant))));
+        if self.field.get("response_types")?.text_list()?.iter().any(|kind| *kind != "code") {
             self.notes
                 .push("the implicit and hybrid flows are not supported: the app must use response_type=code".into());
         }
-        let mut scopes = BTreeSet::from_iter(self.field.get("scopes")?.texts()?);
+        let mut scopes = BTreeSet::from_iter(self.field.get("scopes")?.text_list()?);
         if scopes.is_empty() && grants != ["client_credentials"] {
             scopes.extend(["email", "groups", "openid", "profile"]);
         }
@@ -185,20 +185,22 @@ impl<'a> Client<'a> {
     }
 
     /// Sets what authorization requests must contain.
-    fn requests(&mut self, config: &Config<'a>) -> Result<(), Note> {
-        let mut uris = self.field.get("redirect_uris")?.texts()?;
+    fn convert_request_options(&mut self, config: &Config<'a>) -> Result<(), Note> {
+        let mut uris = self.field.get("redirect_uris")?.text_list()?;
         uris.retain(|uri| check_redirect_uri(uri).map_err(|problem| self.notes.push(problem)).is_ok());
         self.set("redirect_uris", uris);
-        let (enforce, method) =
-            (config.get(&oidc("enforce_pkce"))?.text()?, self.field.get("pkce_challenge_method")?.text()?);
-        let requires_pkce = enforce == "always" || self.field.get("require_pkce")?.flag()? || !method.is_empty();
-        let is_public = self.field.get("public")?.flag()?;
+        let (enforce, method) = (
+            config.get(&oidc_option_path("enforce_pkce"))?.text()?,
+            self.field.get("pkce_challenge_method")?.text()?,
+        );
+        let requires_pkce = enforce == "always" || self.field.get("require_pkce")?.as_bool()? || !method.is_empty();
+        let is_public = self.field.get("public")?.as_bool()?;
         if method == "plain" || is_public && enforce == "never" && !requires_pkce {
             self.notes.push("the app must use PKCE with the method S256".into());
         }
         self.set("pkce_optional", !requires_pkce && !is_public);
         let key = "require_pushed_authorization_requests";
-        if self.field.get(key)?.flag()? || config.get(&oidc(key))?.flag()? {
+        if self.field.get(key)?.as_bool()? || config.get(&oidc_option_path(key))?.as_bool()? {
             self.set(key, true);
         }
         self.set("consent_required", self.field.get("consent_mode")?.text()? != "implicit");
@@ -206,7 +208,7 @@ impl<'a> Client<'a> {
     }
 
     /// Sets the algorithms and contents of tokens.
-    fn tokens(&mut self, config: &Config<'a>) -> Result<(), Note> {
+    fn convert_token_options(&mut self, config: &Config<'a>) -> Result<(), Note> {
         self.set("id_token_signed_response_alg", "RS256");
         let algorithms = [
             ("id_token_signed_response_alg", ""),
@@ -216,7 +218,7 @@ impl<'a> Client<'a> {
             ("userinfo_signed_response_alg", "userinfo_signing_algorithm"),
         ];
         for (key, former) in algorithms {
-            let algorithm = self.field.renamed(key, former)?.text()?;
+            let algorithm = self.field.get_or_legacy(key, former)?.text()?;
             if !matches!(algorithm, "" | "none") {
                 self.set(key, algorithm);
             }
@@ -224,11 +226,11 @@ impl<'a> Client<'a> {
         // Version 4.38 puts all claims in the ID token, and later versions those that the claims policy lists.
         self.set("id_token_claims", true);
         let name = self.field.get("claims_policy")?;
-        let policy = config.get(&oidc("claims_policies"))?.get(name.text()?)?;
+        let policy = config.get(&oidc_option_path("claims_policies"))?.get(name.text()?)?;
         if !policy.get("access_token")?.items().is_empty() {
             self.set("access_token_claims", true);
         }
-        let audience = self.field.get("audience")?.texts()?;
+        let audience = self.field.get("audience")?.text_list()?;
         if !audience.is_empty() {
             if self.field.get("requested_audience_mode")?.text()? != "implicit" {
                 self.notes

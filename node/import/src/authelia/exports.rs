@@ -22,21 +22,23 @@ impl Reader {
         for document in
             documents.iter().filter(|document| !matches!(document.kind, FileKind::Users | FileKind::Configuration))
         {
-            self.each(document.root().get(document.kind.key())?.items(), |reader, row| {
-                let name = row.get("username")?.required()?;
+            self.read_each(document.root().get(document.kind.key())?.items(), |reader, row| {
+                let name = row.get("username")?.required_text()?;
                 let Some(&user) = reader.users.get(name) else {
                     lost.extend((document.kind != FileKind::Identifiers).then(|| name.to_lowercase()));
-                    reader
-                        .note(row.location_of(name), "the entry is ignored, because the users file has no such user");
+                    reader.add_note(
+                        row.location_of(name),
+                        "the entry is ignored, because the users file has no such user",
+                    );
                     return Ok(());
                 };
                 match document.kind {
                     FileKind::Identifiers => reader.read_identifier(row, user, &mut app_subjects),
                     FileKind::Totp => reader.read_totp(row, user),
-                    _ if row.get("clone_warning")?.flag()? => {
+                    _ if row.get("clone_warning")?.as_bool()? => {
                         lost.insert(name.to_lowercase());
                         let problem = "a WebAuthn credential is not imported, because Authelia marked it as cloned";
-                        reader.note(row.location_of(name), problem);
+                        reader.add_note(row.location_of(name), problem);
                         Ok(())
                     }
                     _ => reader.read_credential(row, user),
@@ -55,13 +57,13 @@ impl Reader {
     }
 
     fn read_identifier(&mut self, row: Field<'_>, user: usize, app_subjects: &mut usize) -> Result<(), Note> {
-        if row.get("service")?.required()? != "openid" {
+        if row.get("service")?.required_text()? != "openid" {
             let location = row.location_of(&self.source.records.users[user].name);
-            self.note(location, "the identifier is ignored, because its service is not openid");
+            self.add_note(location, "the identifier is ignored, because its service is not openid");
             return Ok(());
         }
         let (field, sector) = (row.get("identifier")?, row.get("sector_id")?.text()?);
-        let (identifier, user) = (field.required()?, &mut self.source.records.users[user]);
+        let (identifier, user) = (field.required_text()?, &mut self.source.records.users[user]);
         let check_unique = |earlier: Option<String>| match earlier.is_some_and(|earlier| earlier != identifier) {
             true => Err(field.error("differs from an earlier one for this user and sector: use only one export")),
             false => Ok(()),
@@ -71,7 +73,10 @@ impl Reader {
         }
         let Some(clients) = self.sectors.get(sector) else {
             let location = row.location_of(&user.name);
-            self.note(location, "the identifier is ignored, because no client in the configuration has its sector");
+            self.add_note(
+                location,
+                "the identifier is ignored, because no client in the configuration has its sector",
+            );
             return Ok(());
         };
         *app_subjects += clients.len();
@@ -86,7 +91,7 @@ impl Reader {
     fn read_totp(&mut self, row: Field<'_>, user: usize) -> Result<(), Note> {
         let (secret, digits, period) = (row.get("secret")?, row.get("digits")?, row.get("period")?);
         // The export encodes the base32 text once more, in base64.
-        let text = Zeroizing::new(binary(secret)?);
+        let text = Zeroizing::new(decode_base64(secret)?);
         let text = str::from_utf8(&text).map(|text| text.trim_end_matches('=')).ok();
         let is_base32 =
             |text: &&str| text.bytes().all(|byte| byte.is_ascii_alphabetic() || (b'2'..=b'7').contains(&byte));
@@ -94,7 +99,7 @@ impl Reader {
             text.filter(is_base32).ok_or_else(|| secret.error("is not a TOTP secret: export the file again"))?;
         let totp = ImportedTotp {
             secret: text.to_ascii_uppercase().into(),
-            algorithm: row.get("algorithm")?.required()?.to_ascii_uppercase(),
+            algorithm: row.get("algorithm")?.required_text()?.to_ascii_uppercase(),
             digits: digits.text()?.parse().map_err(|_| digits.error("must be a number such as 6"))?,
             period: period.text()?.parse().map_err(|_| period.error("must be a number such as 30"))?,
         };
@@ -109,19 +114,21 @@ impl Reader {
     fn read_credential(&mut self, row: Field<'_>, user: usize) -> Result<(), Note> {
         let passkey = ImportedPasskey {
             name: row.get("description")?.text()?.into(),
-            credential_id: BASE64URL_NOPAD.encode(&binary(row.get("kid")?)?),
-            public_key: BASE64URL_NOPAD.encode(&binary(row.get("public_key")?)?),
+            credential_id: BASE64URL_NOPAD.encode(&decode_base64(row.get("kid")?)?),
+            public_key: BASE64URL_NOPAD.encode(&decode_base64(row.get("public_key")?)?),
             // The export does not contain the user handle.
             user_handle: String::new(),
             rp_id: Some(row.get("rpid")?.text()?.to_owned()).filter(|id| !id.is_empty()),
             second_factor: true,
-            synced: row.get("backup_eligible")?.flag()?,
+            synced: row.get("backup_eligible")?.as_bool()?,
         };
         self.source.records.users[user].passkeys.push(passkey);
         Ok(())
     }
 }
 
-fn binary(field: Field<'_>) -> Result<Vec<u8>, Note> {
-    BASE64.decode(field.required()?.as_bytes()).map_err(|_| field.error("is not valid base64: export the file again"))
+fn decode_base64(field: Field<'_>) -> Result<Vec<u8>, Note> {
+    BASE64
+        .decode(field.required_text()?.as_bytes())
+        .map_err(|_| field.error("is not valid base64: export the file again"))
 }

@@ -4,8 +4,8 @@ use symbolon_api::import::Note;
 
 use super::template;
 use super::yaml::{Node, Value};
-use crate::note;
-use crate::representable::quoted;
+use crate::note_at;
+use crate::representable::quote_name;
 
 /// A value that may be missing.
 #[derive(Clone, Copy)]
@@ -58,21 +58,21 @@ impl<'a> Field<'a> {
 
     /// The file and line, followed by the name of the record that starts there.
     pub fn location_of(self, name: &str) -> String {
-        format!("{} ({})", self.location(), quoted(name).trim_matches('"'))
+        format!("{} ({})", self.location(), quote_name(name).trim_matches('"'))
     }
 
     /// An error that starts with the key.
     pub fn error(self, problem: &str) -> Note {
-        note(self.location(), format!("{} {problem}", quoted(self.key)))
+        note_at(self.location(), format!("{} {problem}", quote_name(self.key)))
     }
 
     fn wrong_type(self, expected: &str) -> Note {
-        self.error(if self.is_template() { template::UNEXPANDED } else { expected })
+        self.error(if self.is_template() { template::UNEXPANDED_ERROR } else { expected })
     }
 
     /// Whether the value is computed by one of Authelia's configuration filters.
     pub fn is_template(self) -> bool {
-        matches!(self.value(), Some(Value::Text(text)) if text.contains(template::MARK))
+        matches!(self.value(), Some(Value::Text(text)) if text.contains(template::PLACEHOLDER))
     }
 
     /// The value of a key in this mapping.
@@ -84,9 +84,9 @@ impl<'a> Field<'a> {
     }
 
     /// The value of a key that older versions of Authelia named differently.
-    pub fn renamed(self, key: &'a str, former: &'a str) -> Result<Self, Note> {
-        let (current, former) = (self.get(key)?, self.get(former)?);
-        Ok(if !current.is_set() && former.is_set() { former } else { current })
+    pub fn get_or_legacy(self, key: &'a str, legacy_key: &'a str) -> Result<Self, Note> {
+        let (current, legacy_key) = (self.get(key)?, self.get(legacy_key)?);
+        Ok(if !current.is_set() && legacy_key.is_set() { legacy_key } else { current })
     }
 
     /// The values of this mapping, in the order of the file.
@@ -95,8 +95,8 @@ impl<'a> Field<'a> {
         let entries = self.node.map_or(&[][..], Node::entries).iter();
         let mut entries: Vec<Self> = entries.map(|(key, node)| self.child(key, Some(node))).collect();
         entries.sort_by_key(|entry| entry.line);
-        match entries.iter().find(|entry| entry.key.contains(template::MARK)) {
-            Some(entry) => Err(Field { line: entry.line, ..self }.error(template::UNEXPANDED)),
+        match entries.iter().find(|entry| entry.key.contains(template::PLACEHOLDER)) {
+            Some(entry) => Err(Field { line: entry.line, ..self }.error(template::UNEXPANDED_ERROR)),
             None => Ok(entries),
         }
     }
@@ -120,12 +120,12 @@ impl<'a> Field<'a> {
     }
 
     /// The text, which must not be empty.
-    pub fn required(self) -> Result<&'a str, Note> {
+    pub fn required_text(self) -> Result<&'a str, Note> {
         Some(self.text()?).filter(|text| !text.is_empty()).ok_or_else(|| self.error("is missing"))
     }
 
     /// The nonempty texts of a list, or of one text with commas.
-    pub fn texts(self) -> Result<Vec<&'a str>, Note> {
+    pub fn text_list(self) -> Result<Vec<&'a str>, Note> {
         let mut texts: Vec<&str> = match self.is_list() {
             true => self.items().into_iter().map(Field::text).collect::<Result<_, _>>()?,
             false => self.text()?.split(',').map(str::trim).collect(),
@@ -135,7 +135,7 @@ impl<'a> Field<'a> {
     }
 
     /// A boolean in a spelling of YAML 1.1 or of Go. A missing value is false.
-    pub fn flag(self) -> Result<bool, Note> {
+    pub fn as_bool(self) -> Result<bool, Note> {
         match self.text()?.to_ascii_lowercase().as_str() {
             "true" | "t" | "yes" | "y" | "on" | "1" => Ok(true),
             "false" | "f" | "no" | "n" | "off" | "0" | "" => Ok(false),

@@ -7,7 +7,7 @@ use symbolon_api::import::Note;
 use super::field::Field;
 use super::template;
 use super::yaml::{self, Node};
-use crate::{File, note, sniff};
+use crate::{InputFile, note_at, sniff};
 
 /// The maximum size of a configuration file.
 pub const MAX_CONFIGURATION_BYTES: usize = 4 << 20;
@@ -47,7 +47,7 @@ impl FileKind {
 }
 
 /// The text of a file, as YAML without template expressions.
-pub struct Text<'a> {
+pub struct FileText<'a> {
     name: &'a str,
     yaml: Cow<'a, str>,
 }
@@ -60,22 +60,22 @@ pub struct Document<'a> {
 }
 
 /// Decodes a file. Only a configuration can contain templates.
-pub fn text(file: &File) -> Result<Text<'_>, Note> {
+pub fn decode_file(file: &InputFile) -> Result<FileText<'_>, Note> {
     if file.bytes.starts_with(b"SQLite format 3") {
         let problem =
             "this is a database, whose secrets are encrypted: use the files from `authelia storage user … export`";
-        return Err(note(&file.name, problem));
+        return Err(note_at(&file.name, problem));
     }
     if file.bytes.starts_with(b"PK\x03\x04") {
-        return Err(note(&file.name, "this is a ZIP archive: extract it, or use `symbolon import pocket-id`"));
+        return Err(note_at(&file.name, "this is a ZIP archive: extract it, or use `symbolon import pocket-id`"));
     }
-    if let Some(problem) = sniff::archive(&file.bytes) {
-        return Err(note(&file.name, problem));
+    if let Some(problem) = sniff::archive_error(&file.bytes) {
+        return Err(note_at(&file.name, problem));
     }
     let mut yaml = crate::text::decode(file)?;
     // The YAML parser treats NUL as the end of its input, and would drop the rest of the file.
     if yaml.contains('\0') {
-        return Err(note(&file.name, "this is a binary file, not one of Authelia's YAML files"));
+        return Err(note_at(&file.name, "this is a binary file, not one of Authelia's YAML files"));
     }
     let is_section = |line: &str| line.split_once(':').is_some_and(|(key, _)| SECTIONS.contains(&key));
     let mut first_lines = yaml.trim_start().lines().take(MAX_TITLE_LINES).peekable();
@@ -83,12 +83,12 @@ pub fn text(file: &File) -> Result<Text<'_>, Note> {
         yaml = totp_rows(&file.name, &yaml)?.into();
     } else if first_lines.any(is_totp_header) {
         let problem = "this TOTP export was edited or saved by a spreadsheet: use the file as Authelia wrote it";
-        return Err(note(&file.name, problem));
+        return Err(note_at(&file.name, problem));
     } else if yaml.lines().any(is_section) {
         check_configuration_size(&file.name, &yaml)?;
-        yaml = template::mask(&file.name, &yaml)?.into();
+        yaml = template::mask_expressions(&file.name, &yaml)?.into();
     }
-    Ok(Text { name: &file.name, yaml })
+    Ok(FileText { name: &file.name, yaml })
 }
 
 /// Whether a line is the header of the CSV export in any spelling, rather than a line of YAML.
@@ -100,7 +100,9 @@ fn is_totp_header(line: &str) -> bool {
 fn check_configuration_size(name: &str, text: &str) -> Result<(), Note> {
     match text.len() <= MAX_CONFIGURATION_BYTES {
         true => Ok(()),
-        false => Err(note(name, format!("the configuration is larger than {} MiB", MAX_CONFIGURATION_BYTES >> 20))),
+        false => {
+            Err(note_at(name, format!("the configuration is larger than {} MiB", MAX_CONFIGURATION_BYTES >> 20)))
+        }
     }
 }
 
@@ -120,7 +122,7 @@ fn totp_rows(name: &str, text: &str) -> Result<String, Note> {
                 yaml.push_str(&format!("- {row}"));
             }
             _ => {
-                return Err(note(
+                return Err(note_at(
                     format!("{name}, line {}", index + 1),
                     format!("the row must have the fields {TOTP_HEADER}"),
                 ));
@@ -131,22 +133,22 @@ fn totp_rows(name: &str, text: &str) -> Result<String, Note> {
     Ok(yaml)
 }
 
-impl Text<'_> {
+impl FileText<'_> {
     /// Parses the file and determines what it is.
     pub fn parse(&self) -> Result<Document<'_>, Note> {
         if let Some(problem) = other_format(&self.yaml) {
-            return Err(note(self.name, problem));
+            return Err(note_at(self.name, problem));
         }
         let node = yaml::parse(self.name, &self.yaml)?;
         let keys = || node.entries().iter().map(|(key, _)| &**key);
         if node.get("realm").is_some() {
-            return Err(note(self.name, "this looks like a Keycloak export: use `symbolon import keycloak`"));
+            return Err(note_at(self.name, "this looks like a Keycloak export: use `symbolon import keycloak`"));
         }
         if node.get("tables").is_some() {
-            return Err(note(self.name, "this looks like a Pocket ID export: use `symbolon import pocket-id`"));
+            return Err(note_at(self.name, "this looks like a Pocket ID export: use `symbolon import pocket-id`"));
         }
         if keys().any(|key| key.split_once('.').is_some_and(|(section, _)| SECTIONS.contains(&section))) {
-            return Err(note(self.name, "keys with dots are not supported: write them as nested mappings"));
+            return Err(note_at(self.name, "keys with dots are not supported: write them as nested mappings"));
         }
         let kinds = [FileKind::Users, FileKind::Identifiers, FileKind::Totp, FileKind::WebAuthn].into_iter();
         let mut kinds: Vec<FileKind> = kinds.filter(|kind| node.get(kind.key()).is_some()).collect();
@@ -160,7 +162,7 @@ impl Text<'_> {
             [] => "this is not Authelia's users file, its configuration, or an export of its database",
             _ => "the file combines several of Authelia's files: save each separately",
         };
-        Err(note(self.name, problem))
+        Err(note_at(self.name, problem))
     }
 }
 
@@ -212,6 +214,6 @@ impl<'a> Config<'a> {
     /// Whether a section exists and does not have `disable: true`.
     pub fn is_enabled(&self, path: &[&'a str]) -> Result<bool, Note> {
         let section = self.get(path)?;
-        Ok(section.is_set() && !section.get("disable")?.flag()?)
+        Ok(section.is_set() && !section.get("disable")?.as_bool()?)
     }
 }

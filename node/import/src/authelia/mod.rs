@@ -22,7 +22,7 @@ use symbolon_api::import::{ImportedApp, ImportedGroup, ImportedUser, Note};
 use self::access::Access;
 use self::field::Field;
 use self::files::{Config, Document, FileKind};
-use crate::{File, MAX_BYTES, MAX_ERRORS, Parsed, Source, note, sniff};
+use crate::{InputFile, MAX_BYTES, MAX_ERRORS, ParseResult, ParsedExport, note_at, sniff};
 
 /// The maximum number of OpenID Connect clients, of access control rules, and of domains in those rules.
 pub const MAX_APPS: usize = 2_000;
@@ -30,17 +30,17 @@ pub const MAX_APPS: usize = 2_000;
 const ALL_FILES: &str = "Authelia files";
 
 /// Reads the files, in any order.
-pub fn read(files: &[File]) -> Parsed {
+pub fn read(files: &[InputFile]) -> ParseResult {
     if files.iter().map(|file| file.bytes.len()).sum::<usize>() > MAX_BYTES {
-        return Err(vec![note(ALL_FILES, format!("the files are larger than {} MiB", MAX_BYTES >> 20))]);
+        return Err(vec![note_at(ALL_FILES, format!("the files are larger than {} MiB", MAX_BYTES >> 20))]);
     }
     let mut reader = Reader::default();
     let files = files.iter().filter(|file| !sniff::is_system_file(&file.name));
-    let texts: Vec<_> = files.filter_map(|file| reader.check(files::text(file))).collect();
-    let documents: Vec<_> = texts.iter().filter_map(|text| reader.check(text.parse())).collect();
+    let texts: Vec<_> = files.filter_map(|file| reader.record_if_error(files::decode_file(file))).collect();
+    let documents: Vec<_> = texts.iter().filter_map(|text| reader.record_if_error(text.parse())).collect();
     if reader.errors.is_empty() {
         let result = reader.read(&documents);
-        reader.check(result);
+        reader.record_if_error(result);
     }
     if reader.errors.is_empty() { Ok(reader.source) } else { Err(reader.errors) }
 }
@@ -48,7 +48,7 @@ pub fn read(files: &[File]) -> Parsed {
 /// The result so far.
 #[derive(Default)]
 struct Reader {
-    source: Source,
+    source: ParsedExport,
     errors: Vec<Note>,
     /// The position of each user in the records, by the name that Authelia compares.
     users: BTreeMap<String, usize>,
@@ -85,19 +85,26 @@ impl Reader {
             (false, true) => {
                 let problem = "Authelia reads its users from an LDAP directory, so there is no users file: write one \
                      from the directory, as the migration guide describes";
-                return Err(note(ldap.location(), problem));
+                return Err(note_at(ldap.location(), problem));
             }
-            (false, false) => return Err(note(ALL_FILES, "the users file is missing: add users_database.yml")),
-            (true, true) => self.note(ldap.location(), "the LDAP backend is not imported: users come from the file"),
+            (false, false) => return Err(note_at(ALL_FILES, "the users file is missing: add users_database.yml")),
+            (true, true) => {
+                self.add_note(ldap.location(), "the LDAP backend is not imported: users come from the file")
+            }
             (true, false) => {}
         }
-        let has_clients = !config.get(&clients::oidc("clients"))?.items().is_empty();
+        let has_clients = !config.get(&clients::oidc_option_path("clients"))?.items().is_empty();
         let exports = [
             (FileKind::Identifiers, has_clients, "identifiers", "apps would see every user as a new one"),
-            (FileKind::Totp, !config.get(&["totp", "disable"])?.flag()?, "totp", "users would lose a second factor"),
+            (
+                FileKind::Totp,
+                !config.get(&["totp", "disable"])?.as_bool()?,
+                "totp",
+                "users would lose a second factor",
+            ),
             (
                 FileKind::WebAuthn,
-                !config.get(&["webauthn", "disable"])?.flag()?,
+                !config.get(&["webauthn", "disable"])?.as_bool()?,
                 "webauthn",
                 "users would lose a second factor",
             ),
@@ -110,23 +117,23 @@ impl Reader {
                  there is no data to export, add a file that contains `{}: []`",
                 kind.key()
             );
-            self.errors.push(note(ALL_FILES, problem));
+            self.errors.push(note_at(ALL_FILES, problem));
         }
         if !has(FileKind::Configuration) {
             let problem = "the configuration is missing, so no apps are imported, and users whose second factor is Duo \
                  can sign in with their password alone: add configuration.yml";
-            self.note(ALL_FILES, problem);
+            self.add_note(ALL_FILES, problem);
         }
         if !has(FileKind::Configuration) && !has(FileKind::Identifiers) {
             let problem = "the identifiers are missing, so OpenID Connect apps will see every user as a new one: run \
                  `authelia storage user identifiers export` and add its file before you import";
-            self.note(ALL_FILES, problem);
+            self.add_note(ALL_FILES, problem);
         }
         Ok(())
     }
 
     /// Records the error, if any.
-    fn check<T>(&mut self, result: Result<T, Note>) -> Option<T> {
+    fn record_if_error<T>(&mut self, result: Result<T, Note>) -> Option<T> {
         let error = match result {
             Ok(value) => return Some(value),
             Err(error) => error,
@@ -138,18 +145,22 @@ impl Reader {
     }
 
     /// Reads each record, and continues after errors until there are [`MAX_ERRORS`].
-    fn each<'a>(&mut self, records: Vec<Field<'a>>, mut read: impl FnMut(&mut Self, Field<'a>) -> Result<(), Note>) {
+    fn read_each<'a>(
+        &mut self,
+        records: Vec<Field<'a>>,
+        mut read: impl FnMut(&mut Self, Field<'a>) -> Result<(), Note>,
+    ) {
         for record in records {
             if self.errors.len() == MAX_ERRORS {
                 return;
             }
             let result = read(self, record);
-            self.check(result);
+            self.record_if_error(result);
         }
     }
 
-    fn note(&mut self, location: impl Into<String>, message: impl Into<String>) {
-        self.source.notes.push(note(location, message));
+    fn add_note(&mut self, location: impl Into<String>, message: impl Into<String>) {
+        self.source.notes.push(note_at(location, message));
     }
 
     fn add_group(&mut self, name: &str, location: &str) {
@@ -172,7 +183,7 @@ impl Reader {
         }
         if let Some(reason) = &access.inexpressible {
             let remedy = "set its access rule with `symbolon app set APP for=GROUP`";
-            self.note(&app.location, format!("the app admits no users, because {reason}: {remedy}"));
+            self.add_note(&app.location, format!("the app admits no users, because {reason}: {remedy}"));
         }
         self.source.records.apps.push(app);
     }

@@ -30,10 +30,10 @@ impl<'a> SiteRule<'a> {
     fn read(field: Field<'a>) -> Result<Self, Note> {
         let rule = Rule::read(field, None)?;
         let (mut domains, mut suffixes) = (Vec::new(), Vec::new());
-        for domain in field.get("domain")?.texts()?.into_iter().map(str::to_lowercase) {
+        for domain in field.get("domain")?.text_list()?.into_iter().map(str::to_lowercase) {
             // `$NAME` is a variable of the expand-env filter.
             if domain.contains('$') {
-                return Err(field.get("domain")?.error(super::template::UNEXPANDED));
+                return Err(field.get("domain")?.error(super::template::UNEXPANDED_ERROR));
             }
             match domain.strip_prefix("{user}").or(domain.strip_prefix("{group}")) {
                 Some(suffix) => suffixes.push(suffix.to_owned()),
@@ -53,8 +53,8 @@ impl<'a> SiteRule<'a> {
             && field.get("subject")?.items().is_empty()
         {
             has_exact_paths = true;
-            for expression in field.get("resources")?.texts()? {
-                let (paths, is_exact) = paths(expression).unwrap_or_default();
+            for expression in field.get("resources")?.text_list()? {
+                let (paths, is_exact) = paths_from_regex(expression).unwrap_or_default();
                 let fits = public_paths.len() + paths.len() <= MAX_PUBLIC_PATHS;
                 has_exact_paths &= is_exact && fits;
                 public_paths.extend(paths.into_iter().filter(|_| fits));
@@ -84,11 +84,11 @@ impl Reader {
         if default_policy != Policy::Deny {
             let problem =
                 "the default policy does not apply to domains that no rule names: add an app for each of them";
-            self.note(default.location(), problem);
+            self.add_note(default.location(), problem);
         }
         let (mut rules, mut sites, mut count) = (Vec::new(), BTreeMap::new(), 0);
         for field in list.items() {
-            let Some(rule) = self.check(SiteRule::read(field)) else { continue };
+            let Some(rule) = self.record_if_error(SiteRule::read(field)) else { continue };
             count += rule.domains.len() + rule.pattern.as_ref().map_or(0, |(_, suffixes)| suffixes.len());
             if count > MAX_APPS {
                 return Err(list.error(&format!("names more than {MAX_APPS} domains")));
@@ -99,15 +99,15 @@ impl Reader {
             if rule.pattern.is_some() {
                 let problem =
                     "domains that match domain_regex, {user} or {group} are not imported: add an app for each";
-                self.note(field.location(), problem);
+                self.add_note(field.location(), problem);
             }
             rules.push(rule);
         }
         let mut ids: BTreeSet<String> = self.source.records.apps.iter().map(|app| app.client_id.clone()).collect();
         for (site, location) in sites {
-            let Site { rules: applicable, public_paths, lost_exemption } = Site::of(&rules, &site);
+            let Site { rules: applicable, public_paths, lost_exemption } = Site::for_host(&rules, &site);
             if applicable.first().is_some_and(|rule| rule.is_final() && rule.policy == Policy::Bypass) {
-                self.note(
+                self.add_note(
                     location,
                     "the domain needs no sign-in, so it gets no app: remove forward auth from it in the proxy",
                 );
@@ -119,7 +119,7 @@ impl Reader {
                      any missing paths with `symbolon app set APP public_paths+=PATH`",
                     rule.location
                 );
-                self.note(&location, problem);
+                self.add_note(&location, problem);
             }
             let mut client_id = site.replacen("*.", "wildcard.", 1);
             while !ids.insert(client_id.clone()) {
@@ -133,7 +133,7 @@ impl Reader {
                 profile.insert("public_paths".into(), json!(public_paths));
             }
             let app = ImportedApp { location, client_id, profile, ..Default::default() };
-            self.add_app(app, &Access::of(&applicable, default_policy));
+            self.add_app(app, &Access::from_rules(&applicable, default_policy));
         }
         Ok(())
     }
@@ -152,7 +152,7 @@ struct Site<'r, 'a> {
 impl<'r, 'a> Site<'r, 'a> {
     /// An exemption without an equivalent is omitted. That admits no additional request, because the later rules
     /// cannot allow more than the exemption did.
-    fn of(rules: &'r [SiteRule<'a>], host: &str) -> Self {
+    fn for_host(rules: &'r [SiteRule<'a>], host: &str) -> Self {
         let mut site = Site::default();
         for entry in rules {
             let is_named = entry.covers(host);
@@ -183,7 +183,7 @@ impl<'r, 'a> Site<'r, 'a> {
 
 /// The public paths for requests that a regular expression matches, and whether they cover all such requests. Authelia
 /// matches the path with its query, so `^/health$` has none: a public path allows any query.
-fn paths(expression: &str) -> Option<(Vec<String>, bool)> {
+fn paths_from_regex(expression: &str) -> Option<(Vec<String>, bool)> {
     let rest = expression.strip_prefix('^')?;
     let forms: [(&str, &[&str], bool); 8] = [
         ("([/?].*)?$", &["", "/"], true),

@@ -3,21 +3,21 @@
 
 use symbolon_api::import::Note;
 
-use crate::note;
+use crate::note_at;
 
 /// A private-use character that stands for an expression.
-pub const MARK: char = '\u{f8fe}';
+pub const PLACEHOLDER: char = '\u{f8fe}';
 /// The error for an expression in a value that the import needs.
-pub const UNEXPANDED: &str = "contains a template expression or a variable: import the output of \
+pub const UNEXPANDED_ERROR: &str = "contains a template expression or a variable: import the output of \
     `authelia config template` instead of this file";
 /// The actions that decide which parts of a file exist.
 const CONTROL_ACTIONS: [&str; 7] = ["block", "define", "else", "end", "if", "range", "with"];
 
-/// Replaces each `{{ … }}` and `${…}` with [`MARK`]. Line numbers are unchanged.
-pub fn mask(name: &str, text: &str) -> Result<String, Note> {
+/// Replaces each `{{ … }}` and `${…}` with [`PLACEHOLDER`]. Line numbers are unchanged.
+pub fn mask_expressions(name: &str, text: &str) -> Result<String, Note> {
     let mut masked = String::with_capacity(text.len());
     for (index, line) in text.split_inclusive('\n').enumerate() {
-        let unexpanded = || note(format!("{name}, line {}", index + 1), format!("the line {UNEXPANDED}"));
+        let unexpanded = || note_at(format!("{name}, line {}", index + 1), format!("the line {UNEXPANDED_ERROR}"));
         let is_comment = line.trim_start().starts_with('#');
         let mut rest = line;
         while let Some((before, inside)) = rest.split_once("{{") {
@@ -26,13 +26,13 @@ pub fn mask(name: &str, text: &str) -> Result<String, Note> {
                 None if is_comment => break,
                 None => return Err(unexpanded()),
             };
-            let verb = action.trim_start_matches('-').split_whitespace().next().unwrap_or_default();
+            let keyword = action.trim_start_matches('-').split_whitespace().next().unwrap_or_default();
             // Templates are expanded before comments are recognized, so a condition also applies from a comment.
-            if CONTROL_ACTIONS.contains(&verb) {
+            if CONTROL_ACTIONS.contains(&keyword) {
                 return Err(unexpanded());
             }
             masked.push_str(before);
-            masked.extend((!verb.starts_with("/*")).then_some(MARK));
+            masked.extend((!keyword.starts_with("/*")).then_some(PLACEHOLDER));
             rest = after;
         }
         masked.push_str(rest);
@@ -45,7 +45,7 @@ fn mask_variables(text: &str) -> String {
     let mut masked = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         match part.split_once('}').filter(|(name, _)| !name.contains(['\n', '\'', '"'])) {
-            Some((_, after)) => masked.extend([MARK.encode_utf8(&mut [0; 4]), after]),
+            Some((_, after)) => masked.extend([PLACEHOLDER.encode_utf8(&mut [0; 4]), after]),
             None => masked.extend(["${", part]),
         }
     }

@@ -46,32 +46,33 @@ identity_providers:
         redirect_uris: [https://wiki.example.org/callback]
 ";
 
-fn parse(files: &[&[u8]]) -> Parsed {
-    let file = |(index, bytes): (usize, &&[u8])| File { name: format!("{index}.yml"), bytes: bytes.to_vec().into() };
+fn parse(files: &[&[u8]]) -> ParseResult {
+    let file =
+        |(index, bytes): (usize, &&[u8])| InputFile { name: format!("{index}.yml"), bytes: bytes.to_vec().into() };
     read(&files.iter().enumerate().map(file).collect::<Vec<_>>())
 }
 
-fn with(users: &str, config: &str) -> Parsed {
+fn with(users: &str, config: &str) -> ParseResult {
     parse(&[users, config, IDENTIFIERS, TOTP, WEBAUTHN].map(str::as_bytes))
 }
 
-fn errors(parsed: Parsed) -> Vec<Note> {
+fn errors(parsed: ParseResult) -> Vec<Note> {
     parsed.err().expect("errors")
 }
 
 /// The records without their locations.
-fn records(parsed: Parsed) -> Value {
+fn records(parsed: ParseResult) -> Value {
     let mut records = json!(parsed.unwrap().records);
     let lists = records.as_object_mut().unwrap().values_mut();
     lists.flat_map(|list| list.as_array_mut().unwrap()).for_each(|record| record["location"] = Value::Null);
     records
 }
 
-fn client(options: &str) -> Parsed {
+fn client(options: &str) -> ParseResult {
     with(USERS, &format!("identity_providers:\n  oidc:\n    clients:\n      - {{client_id: app, {options}}}\n"))
 }
 
-fn has_note(source: &Source, text: &str) -> bool {
+fn has_note(source: &ParsedExport, text: &str) -> bool {
     source.notes.iter().any(|note| note.message.contains(text))
 }
 
@@ -138,8 +139,9 @@ fn a_missing_export_is_an_error_that_names_its_command() {
 
 #[test]
 fn users_whose_second_factor_is_lost_need_a_link() {
-    let needs_link =
-        |parsed: Parsed| Vec::from_iter(parsed.unwrap().records.users.iter().map(|user| user.needs_link.is_some()));
+    let needs_link = |parsed: ParseResult| {
+        Vec::from_iter(parsed.unwrap().records.users.iter().map(|user| user.needs_link.is_some()))
+    };
     assert_eq!(needs_link(with(USERS, "duo_api: {hostname: duo.example.org}")), [false, true]);
     assert_eq!(needs_link(with(USERS, "duo_api: {disable: true}")), [false, false]);
     let respelled = [USERS, &TOTP.replace("ada", "Ada"), "webauthn_credentials: []"];

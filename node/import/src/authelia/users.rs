@@ -6,11 +6,11 @@ use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedUser, Note};
 use zeroize::Zeroizing;
 
-use super::clients::oidc;
+use super::clients::oidc_option_path;
 use super::field::Field;
 use super::{Config, Reader};
 use crate::MAX_USERS;
-use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quoted};
+use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quote_name};
 
 /// The keys that are also fields of a profile.
 #[rustfmt::skip]
@@ -62,7 +62,7 @@ impl Reader {
     pub(super) fn custom_claims<'a>(&mut self, config: &Config<'a>) -> Result<Claims<'a>, Note> {
         let attributes = config.get(&["authentication_backend", "file", "extra_attributes"])?;
         let mut claims = Claims::new();
-        for policy in config.get(&oidc("claims_policies"))?.entries()? {
+        for policy in config.get(&oidc_option_path("claims_policies"))?.entries()? {
             for claim in policy.get("custom_claims")?.entries()? {
                 let or = |text: &'a str, default: &'a str| if text.is_empty() { default } else { text };
                 let name = or(claim.get("name")?.text()?, claim.key());
@@ -81,7 +81,7 @@ impl Reader {
                     );
                     "is sent to every app that has the scope profile, and not with a scope of its own"
                 };
-                self.note(claim.location(), format!("the claim {} {outcome}", quoted(name)));
+                self.add_note(claim.location(), format!("the claim {} {outcome}", quote_name(name)));
             }
         }
         Ok(claims)
@@ -92,7 +92,7 @@ impl Reader {
         if self.users.len() + entries.len() > MAX_USERS {
             return Err(users.error(&format!("has more than {MAX_USERS} entries, which is the limit of one import")));
         }
-        self.each(entries, |reader, entry| reader.read_user(entry, claims));
+        self.read_each(entries, |reader, entry| reader.read_user(entry, claims));
         Ok(())
     }
 
@@ -105,7 +105,7 @@ impl Reader {
             return Err(entry.error("is also in another users file: remove one"));
         }
         let Secret { plain, hash } = Secret::from_digest(entry.get("password")?)?;
-        let mut profile = profile(entry)?;
+        let mut profile = read_profile(entry)?;
         let custom = self.extra_claims(entry.get("extra")?, claims, &location)?;
         if !custom.is_empty() {
             profile.insert("claims".into(), custom.into());
@@ -113,18 +113,18 @@ impl Reader {
         // A key without a value may be the rest of an unquoted hash that contains commas.
         for key in entry.entries()?.into_iter().filter(|field| field.is_set()).map(Field::key) {
             if !PROFILE_KEYS.contains(&key) && !OTHER_KEYS.contains(&key) {
-                self.note(&location, format!("the unknown key {} is ignored", quoted(key)));
+                self.add_note(&location, format!("the unknown key {} is ignored", quote_name(key)));
             }
         }
         if let Err(problem) = check_username_case(name) {
-            self.note(&location, problem);
+            self.add_note(&location, problem);
         }
-        let groups = entry.get("groups")?.texts()?;
+        let groups = entry.get("groups")?.text_list()?;
         groups.iter().for_each(|group| self.add_group(group, &location));
         let user = ImportedUser {
             name: name.into(),
             groups: groups.into_iter().map(str::to_owned).collect(),
-            disabled: entry.get("disabled")?.flag()?,
+            disabled: entry.get("disabled")?.as_bool()?,
             password: plain,
             password_hash: hash,
             location,
@@ -141,19 +141,22 @@ impl Reader {
         for field in extra.entries()?.into_iter().filter(|field| field.is_set()) {
             let mut named = claims.iter().filter(|(_, attribute)| attribute.name == field.key()).peekable();
             if named.peek().is_none() {
-                let key = quoted(field.key());
-                self.note(at, format!("the extra attribute {key} is not imported, because no claims policy uses it"));
+                let key = quote_name(field.key());
+                self.add_note(
+                    at,
+                    format!("the extra attribute {key} is not imported, because no claims policy uses it"),
+                );
             }
             for (name, attribute) in named {
                 let value = match attribute.value_type {
-                    _ if field.is_list() => field.texts()?.into(),
-                    "boolean" => field.flag()?.into(),
+                    _ if field.is_list() => field.text_list()?.into(),
+                    "boolean" => field.as_bool()?.into(),
                     "integer" => Value::Number(field.text()?.parse().map_err(|_| field.error("must be a number"))?),
                     _ => field.text()?.into(),
                 };
                 match check_claim(name, &value) {
                     Ok(()) => drop(values.insert((*name).into(), value)),
-                    Err(problem) => self.note(at, problem),
+                    Err(problem) => self.add_note(at, problem),
                 }
             }
         }
@@ -161,8 +164,8 @@ impl Reader {
     }
 }
 
-fn profile(entry: Field<'_>) -> Result<Map<String, Value>, Note> {
-    let mut profile = texts(entry, &PROFILE_KEYS)?;
+fn read_profile(entry: Field<'_>) -> Result<Map<String, Value>, Note> {
+    let mut profile = nonempty_values(entry, &PROFILE_KEYS)?;
     let name = entry.get("displayname")?.text()?.trim();
     if !name.is_empty() {
         profile.insert("name".into(), name.into());
@@ -175,7 +178,7 @@ fn profile(entry: Field<'_>) -> Result<Map<String, Value>, Note> {
     if let Some(Value::String(number)) = profile.get_mut("phone_number").filter(|_| !extension.is_empty()) {
         number.extend([";ext=", extension]);
     }
-    let address = texts(entry.get("address")?, &ADDRESS_KEYS)?;
+    let address = nonempty_values(entry.get("address")?, &ADDRESS_KEYS)?;
     if !address.is_empty() {
         profile.insert("address".into(), address.into());
     }
@@ -183,7 +186,7 @@ fn profile(entry: Field<'_>) -> Result<Map<String, Value>, Note> {
 }
 
 /// The nonempty values of these keys.
-fn texts(mapping: Field<'_>, keys: &[&'static str]) -> Result<Map<String, Value>, Note> {
+fn nonempty_values(mapping: Field<'_>, keys: &[&'static str]) -> Result<Map<String, Value>, Note> {
     let mut texts = Map::new();
     for key in keys {
         let text = mapping.get(key)?.text()?.trim();

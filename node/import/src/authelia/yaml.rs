@@ -7,8 +7,8 @@ use std::rc::Rc;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use symbolon_api::import::Note;
 
-use crate::representable::quoted;
-use crate::{MAX_USERS, note};
+use crate::representable::quote_name;
+use crate::{MAX_USERS, note_at};
 
 /// The maximum nesting of lists and mappings, including those that aliases insert.
 pub const MAX_DEPTH: usize = 32;
@@ -60,14 +60,14 @@ struct OpenCollection<'a> {
     height: usize,
 }
 
-type Fault = (usize, String);
+type YamlError = (usize, String);
 
 /// Parses a file with at most one document. Errors never quote a value.
 pub fn parse<'a>(name: &str, text: &'a str) -> Result<Node<'a>, Note> {
-    build(text).map_err(|(line, problem)| note(format!("{name}, line {line}"), problem))
+    build(text).map_err(|(line, problem)| note_at(format!("{name}, line {line}"), problem))
 }
 
-fn build(text: &str) -> Result<Node<'_>, Fault> {
+fn build(text: &str) -> Result<Node<'_>, YamlError> {
     let mut open: Vec<OpenCollection<'_>> = Vec::new();
     let mut anchors: BTreeMap<usize, SizedNode<'_>> = BTreeMap::new();
     let mut root = Node { line: 1, value: Value::Null("") };
@@ -98,7 +98,7 @@ fn build(text: &str) -> Result<Node<'_>, Fault> {
                 Some(collection) => (collection.anchor, collection.close()?),
                 None => continue,
             },
-            Event::Scalar(text, style, anchor, tag) => (anchor, scalar(line, text, style, tag.is_some())),
+            Event::Scalar(text, style, anchor, tag) => (anchor, scalar_node(line, text, style, tag.is_some())),
             Event::Alias(anchor) => {
                 let target = anchors.get(&anchor).ok_or((line, "an alias refers to its own value".to_owned()))?;
                 let too_large = || (line, "the aliases expand to too much data: replace them with values".to_owned());
@@ -126,7 +126,7 @@ fn build(text: &str) -> Result<Node<'_>, Fault> {
     Ok(root)
 }
 
-fn scalar(line: usize, text: Cow<'_, str>, style: ScalarStyle, has_tag: bool) -> SizedNode<'_> {
+fn scalar_node(line: usize, text: Cow<'_, str>, style: ScalarStyle, has_tag: bool) -> SizedNode<'_> {
     let bytes = NODE_BYTES + text.len();
     let null = ["", "~", "null", "Null", "NULL"].into_iter().find(|null| *null == text);
     let value = null.filter(|_| style == ScalarStyle::Plain && !has_tag).map_or(Value::Text(text), Value::Null);
@@ -134,13 +134,13 @@ fn scalar(line: usize, text: Cow<'_, str>, style: ScalarStyle, has_tag: bool) ->
 }
 
 impl<'a> OpenCollection<'a> {
-    fn close(self) -> Result<SizedNode<'a>, Fault> {
-        let value = if self.is_map { mapping(self.children)? } else { Value::List(self.children.into()) };
+    fn close(self) -> Result<SizedNode<'a>, YamlError> {
+        let value = if self.is_map { build_mapping(self.children)? } else { Value::List(self.children.into()) };
         Ok(SizedNode { node: Node { line: self.line, value }, bytes: self.bytes, height: self.height })
     }
 }
 
-fn mapping(children: Vec<Node<'_>>) -> Result<Value<'_>, Fault> {
+fn build_mapping(children: Vec<Node<'_>>) -> Result<Value<'_>, YamlError> {
     let mut entries = BTreeMap::new();
     let mut children = children.into_iter();
     while let (Some(Node { line, value: key }), Some(child)) = (children.next(), children.next()) {
@@ -150,7 +150,7 @@ fn mapping(children: Vec<Node<'_>>) -> Result<Value<'_>, Fault> {
             _ => return Err((line, "a key is a list or a mapping: put the value in quotes".into())),
         };
         if entries.contains_key(&key) {
-            return Err((line, format!("the key {} appears twice: remove one", quoted(&key))));
+            return Err((line, format!("the key {} appears twice: remove one", quote_name(&key))));
         }
         entries.insert(key, Node { line, ..child });
     }

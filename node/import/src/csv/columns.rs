@@ -88,10 +88,10 @@ const NAME: Field = Field::Profile("name");
 const GIVEN_NAME: Field = Field::Profile("given_name");
 const FAMILY_NAME: Field = Field::Profile("family_name");
 
-/// Each field with its column names in the form of [`key`], and with the names that apply only if the file has none of
+/// Each field with its column names in the form of [`normalize_name`], and with the names that apply only if the file has none of
 /// the former.
 #[rustfmt::skip]
-const NAMES: &[(Field, &str, &str)] = &[
+const COLUMN_NAMES: &[(Field, &str, &str)] = &[
     (
         Field::Username,
         "username login loginname preferredusername samaccountname benutzername anmeldename nutzername \
@@ -150,7 +150,7 @@ const NAMES: &[(Field, &str, &str)] = &[
 ];
 
 /// Lowercase letters and digits, without the accents of German and French.
-pub(super) fn key(text: &str) -> String {
+pub(super) fn normalize_name(text: &str) -> String {
     let plain = |char: char| match char {
         'à' | 'â' | 'ä' => 'a',
         'é' | 'è' | 'ê' | 'ë' => 'e',
@@ -164,15 +164,18 @@ pub(super) fn key(text: &str) -> String {
 /// The key of a column name: `Email Address [Required]` is `emailaddress`. Entra ID's template has a translated label
 /// followed by the property name, as in `Name [displayName] Required`.
 fn header_key(header: &str) -> String {
-    let label = key(header.split(['[', '(']).next().unwrap_or_default());
-    let property = header.split_once('[').and_then(|(_, rest)| rest.split_once(']')).map(|(inner, _)| key(inner));
+    let label = normalize_name(header.split(['[', '(']).next().unwrap_or_default());
+    let property =
+        header.split_once('[').and_then(|(_, rest)| rest.split_once(']')).map(|(inner, _)| normalize_name(inner));
     match property {
         // The template's "Block sign in (Yes/No) [accountEnabled]" means the opposite of its property.
-        Some(property) if property == "accountenabled" && !label.is_empty() => match lookup(&label) {
+        Some(property) if property == "accountenabled" && !label.is_empty() => match field_for_key(&label) {
             Some((Field::Status, _)) => label,
             _ => "blocksignin".to_owned(),
         },
-        Some(property) if lookup(&property).is_some() && (label.is_empty() || has_camel_case(header)) => property,
+        Some(property) if field_for_key(&property).is_some() && (label.is_empty() || has_camel_case(header)) => {
+            property
+        }
         Some(property) if ["surname", "mobile"].contains(&property.as_str()) => property,
         _ => label,
     }
@@ -184,18 +187,20 @@ fn has_camel_case(header: &str) -> bool {
 }
 
 /// The field for a key, and whether the name is only a fallback.
-fn lookup(key: &str) -> Option<(Field, bool)> {
+fn field_for_key(key: &str) -> Option<(Field, bool)> {
     let has = |names: &str| names.split_ascii_whitespace().any(|name| name == key);
-    let (field, names, _) = NAMES.iter().find(|(_, names, fallbacks)| has(names) || has(fallbacks))?;
+    let (field, names, _) = COLUMN_NAMES.iter().find(|(_, names, fallbacks)| has(names) || has(fallbacks))?;
     Some((field.clone(), !has(names)))
 }
 
-fn recognize(header: &str) -> Option<(Field, bool)> {
+fn recognize_header(header: &str) -> Option<(Field, bool)> {
     if header.is_empty() || header.len() > MAX_HEADER_BYTES {
         return None;
     }
-    let is_claim = |(prefix, _): &(&str, &str)| ["claim", "claims"].contains(&key(prefix).as_str());
-    let Some((_, name)) = header.split_once(['.', ':']).filter(is_claim) else { return lookup(&header_key(header)) };
+    let is_claim = |(prefix, _): &(&str, &str)| ["claim", "claims"].contains(&normalize_name(prefix).as_str());
+    let Some((_, name)) = header.split_once(['.', ':']).filter(is_claim) else {
+        return field_for_key(&header_key(header));
+    };
     Some(match name.strip_suffix("[]") {
         Some(name) => (Field::ListClaim(trim(name).to_owned()), false),
         None => (Field::Claim(trim(name).to_owned()), false),
@@ -203,8 +208,8 @@ fn recognize(header: &str) -> Option<(Field, bool)> {
 }
 
 /// The number of known column names in a row, or 0 if none of them identifies a user.
-pub(super) fn score(row: &Row) -> usize {
-    let fields: Vec<Field> = row.cells().filter_map(|cell| Some(recognize(trim(cell))?.0)).collect();
+pub(super) fn header_score(row: &Row) -> usize {
+    let fields: Vec<Field> = row.cells().filter_map(|cell| Some(recognize_header(trim(cell))?.0)).collect();
     if fields.contains(&Field::Username) || fields.contains(&EMAIL) { fields.len() } else { 0 }
 }
 
@@ -215,7 +220,7 @@ pub(super) fn parse(header: &Row) -> Result<Vec<Column>, String> {
     if headers.len() > MAX_COLUMNS {
         return Err(format!("the header has more than {MAX_COLUMNS} columns: delete those that are not needed"));
     }
-    let mut found: Vec<Option<(Field, bool)>> = headers.iter().map(|header| recognize(header)).collect();
+    let mut found: Vec<Option<(Field, bool)>> = headers.iter().map(|header| recognize_header(header)).collect();
     let position = |keys: &[&str]| headers.iter().position(|header| keys.contains(&header_key(header).as_str()));
     let has =
         |found: &[Option<(Field, bool)>], field: Field| found.iter().flatten().any(|(other, _)| *other == field);
@@ -252,19 +257,19 @@ pub(super) fn parse(header: &Row) -> Result<Vec<Column>, String> {
     }
     let column = |(index, (header, field)): (usize, (&str, Option<Field>))| {
         let words: Vec<&str> = header[..header.floor_char_boundary(MAX_HEADER_BYTES)].split_whitespace().collect();
-        Column { header: if words.is_empty() { letter(index) } else { words.join(" ") }, field }
+        Column { header: if words.is_empty() { column_letter(index) } else { words.join(" ") }, field }
     };
     Ok(headers.iter().copied().zip(fields).enumerate().map(column).collect())
 }
 
 /// The letter that a spreadsheet shows above the column at `index`.
-fn letter(index: usize) -> String {
+fn column_letter(index: usize) -> String {
     let last = char::from(b'A' + (index % 26) as u8);
-    if index < 26 { last.to_string() } else { format!("{}{last}", letter(index / 26 - 1)) }
+    if index < 26 { last.to_string() } else { format!("{}{last}", column_letter(index / 26 - 1)) }
 }
 
 /// What the administrator must know about the columns.
-pub(super) fn notes(columns: &[Column]) -> Vec<String> {
+pub(super) fn column_notes(columns: &[Column]) -> Vec<String> {
     let named = |field: Option<Field>| {
         let headers: Vec<&str> = columns.iter().filter(|c| c.field == field).map(|c| c.header.as_str()).collect();
         (!headers.is_empty()).then(|| headers.join(", "))

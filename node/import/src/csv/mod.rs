@@ -13,7 +13,7 @@ pub use self::columns::{Column, Field};
 use self::table::{Row, Table};
 pub use self::update::{take_updates, update_rows};
 use crate::collect::Collector;
-use crate::{File, Parsed, note, sniff, text};
+use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The header row must be within this many rows and bytes of the start of the file.
@@ -21,21 +21,21 @@ const MAX_TITLE_ROWS: usize = 50;
 const MAX_HEAD_BYTES: usize = 64 << 10;
 
 /// Reads the users of all files. Each file has its own header row.
-pub fn read(files: &[File]) -> Parsed {
+pub fn read(files: &[InputFile]) -> ParseResult {
     read_with_columns(files).0
 }
 
 /// Like [`read`], and also returns how the columns of all files were understood, even if rows have errors.
-pub fn read_with_columns(files: &[File]) -> (Parsed, Vec<Column>) {
+pub fn read_with_columns(files: &[InputFile]) -> (ParseResult, Vec<Column>) {
     read_files(files, false)
 }
 
 /// Like [`read_with_columns`], for files that update existing users. Every row must have all of its cells.
-pub fn read_for_update(files: &[File]) -> (Parsed, Vec<Column>) {
+pub fn read_for_update(files: &[InputFile]) -> (ParseResult, Vec<Column>) {
     read_files(files, true)
 }
 
-fn read_files(files: &[File], is_update: bool) -> (Parsed, Vec<Column>) {
+fn read_files(files: &[InputFile], is_update: bool) -> (ParseResult, Vec<Column>) {
     let (mut collector, mut columns) = (Collector::new(files), Vec::new());
     for file in files {
         if collector.is_stopped() {
@@ -43,30 +43,30 @@ fn read_files(files: &[File], is_update: bool) -> (Parsed, Vec<Column>) {
         }
         match read_file(file, &mut collector, is_update) {
             Ok(found) => columns.extend(found),
-            Err(error) => collector.error(error),
+            Err(error) => collector.add_error(error),
         }
     }
     (collector.finish(files), columns)
 }
 
 /// The row number in a location that this reader returned.
-pub fn row_of(location: &str) -> Option<usize> {
+pub fn row_number(location: &str) -> Option<usize> {
     location.rsplit_once(", row ")?.1.parse().ok()
 }
 
-fn location(file: &File, row: usize) -> String {
+fn location(file: &InputFile, row: usize) -> String {
     format!("{}, row {row}", file.name)
 }
 
-fn read_file(file: &File, collector: &mut Collector, is_update: bool) -> Result<Vec<Column>, Note> {
+fn read_file(file: &InputFile, collector: &mut Collector, is_update: bool) -> Result<Vec<Column>, Note> {
     if let Some(message) = sniff::binary_format(&file.bytes) {
-        return Err(note(&file.name, message));
+        return Err(note_at(&file.name, message));
     }
     let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;
     let (text, declared) = without_sep_line(&text);
     let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
-    let columns = columns::parse(&header).map_err(|message| note(location(file, header.number), message))?;
-    columns::notes(&columns).into_iter().for_each(|message| collector.note(&file.name, message));
+    let columns = columns::parse(&header).map_err(|message| note_at(location(file, header.number), message))?;
+    columns::column_notes(&columns).into_iter().for_each(|message| collector.add_note(&file.name, message));
 
     let table = Table::new(text, delimiter);
     let first_user = collector.source.records.users.len();
@@ -76,14 +76,14 @@ fn read_file(file: &File, collector: &mut Collector, is_update: bool) -> Result<
         if row.cells().eq(header.cells()) {
             // Concatenated files repeat the header.
         } else if row.number == header.number + 1 && row::is_template_example(&row) {
-            collector.note(&location, "this is the example row of the template, and is not imported");
+            collector.add_note(&location, "this is the example row of the template, and is not imported");
         } else {
-            match row::user(&row, &columns, &location, is_update) {
+            match row::parse_user(&row, &columns, &location, is_update) {
                 Ok(parsed) => {
                     has_hashes_as_passwords |= parsed.has_hash_as_password;
-                    collector.user(parsed.user);
+                    collector.add_user(parsed.user);
                 }
-                Err(message) => collector.error(note(location, message)),
+                Err(message) => collector.add_error(note_at(location, message)),
             }
         }
         if collector.is_stopped() {
@@ -92,17 +92,17 @@ fn read_file(file: &File, collector: &mut Collector, is_update: bool) -> Result<
     }
     collector.note_suspected_hashes(first_user);
     if has_hashes_as_passwords {
-        collector.note(&file.name, "the password column contains password hashes, which are imported as hashes");
+        collector.add_note(&file.name, "the password column contains password hashes, which are imported as hashes");
     }
     if let Some(row) = table.malformed_row {
-        collector.error(quote_error(file, row));
+        collector.add_error(quote_error(file, row));
     }
     Ok(columns)
 }
 
 /// Removes Excel's `sep=;` line, which spreadsheets do not show as a row, and returns its delimiter.
 fn without_sep_line(text: &str) -> (&str, Option<u8>) {
-    let first = sniff::lines(text).next().unwrap_or_default();
+    let first = sniff::split_lines(text).next().unwrap_or_default();
     match first.trim_start_matches('"').as_bytes() {
         [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', delimiter, ..] if DELIMITERS.contains(delimiter) => {
             let rest = &text[first.len()..];
@@ -112,7 +112,7 @@ fn without_sep_line(text: &str) -> (&str, Option<u8>) {
     }
 }
 
-fn head(text: &str) -> &str {
+fn leading_text(text: &str) -> &str {
     &text[..text.floor_char_boundary(MAX_HEAD_BYTES)]
 }
 
@@ -120,8 +120,8 @@ fn head(text: &str) -> &str {
 fn find_header(text: &str, declared: Option<u8>) -> Option<(u8, Row)> {
     let candidates = DELIMITERS.into_iter().rev().filter(|delimiter| declared.is_none_or(|only| only == *delimiter));
     let headers = candidates.filter_map(|delimiter| {
-        let table = Table::new(head(text), delimiter);
-        let scored = table.rows().take(MAX_TITLE_ROWS + 1).map(|row| (columns::score(&row), row));
+        let table = Table::new(leading_text(text), delimiter);
+        let scored = table.rows().take(MAX_TITLE_ROWS + 1).map(|row| (columns::header_score(&row), row));
         let (score, row) =
             scored.filter(|(score, _)| *score > 0).min_by_key(|(score, row)| (*score == 1, row.number))?;
         Some((score, delimiter, row))
@@ -130,34 +130,34 @@ fn find_header(text: &str, declared: Option<u8>) -> Option<(u8, Row)> {
     best.map(|(_, delimiter, row)| (delimiter, row))
 }
 
-fn missing_header(file: &File, text: &str, declared: Option<u8>) -> Note {
+fn missing_header(file: &InputFile, text: &str, declared: Option<u8>) -> Note {
     if text.trim().is_empty() {
-        return note(&file.name, "the file is empty: check that the export completed");
+        return note_at(&file.name, "the file is empty: check that the export completed");
     }
     if let Some(message) = sniff::other_format(text, "CSV") {
-        return note(&file.name, message);
+        return note_at(&file.name, message);
     }
-    let table = Table::new(head(text), declared.unwrap_or_else(|| commonest_delimiter(text)));
+    let table = Table::new(leading_text(text), declared.unwrap_or_else(|| commonest_delimiter(text)));
     match table.malformed_row.filter(|row| *row == 1) {
         Some(row) => quote_error(file, row),
         // The first row is not quoted in the message: it may be a user with a password.
-        None => note(&file.name, "no header row was found: add a first row with a column named username or email"),
+        None => note_at(&file.name, "no header row was found: add a first row with a column named username or email"),
     }
 }
 
 fn commonest_delimiter(text: &str) -> u8 {
-    let count = |delimiter: &u8| head(text).bytes().filter(|byte| byte == delimiter).count();
+    let count = |delimiter: &u8| leading_text(text).bytes().filter(|byte| byte == delimiter).count();
     DELIMITERS.into_iter().max_by_key(count).unwrap_or(b',')
 }
 
-fn quote_error(file: &File, row: usize) -> Note {
+fn quote_error(file: &InputFile, row: usize) -> Note {
     let message = "a quoted cell is not closed correctly: end it with a quotation mark, and double those inside it";
-    note(location(file, row), message)
+    note_at(location(file, row), message)
 }
 
 /// The error for a file in a legacy encoding. Windows-1252, Windows-1250 and Mac Roman cannot be distinguished
 /// reliably, and a wrong guess would corrupt names and passwords.
-fn encoding_error(file: &File) -> Option<Note> {
+fn encoding_error(file: &InputFile) -> Option<Note> {
     let valid = file.bytes.utf8_chunks().next()?.valid();
     if valid.is_empty() && matches!(file.bytes.first(), Some(0xfe | 0xff)) || valid.contains('\0') {
         return None;
@@ -165,5 +165,9 @@ fn encoding_error(file: &File) -> Option<Note> {
     let (text, declared) = without_sep_line(valid.trim_start_matches('\u{feff}'));
     let row = Table::new(text, declared.unwrap_or_else(|| commonest_delimiter(text))).last_row;
     let message = "the text is not UTF-8, but probably Windows-1252: save the file as CSV UTF-8";
-    Some(note(location(file, row), message))
+    Some(note_at(location(file, row), message))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::row_number as row_of;

@@ -4,15 +4,15 @@ use serde_json::{Map, Value};
 use symbolon_api::import::ImportedUser;
 use zeroize::Zeroizing;
 
-use super::columns::{Column, EMAIL, Field, PHONE, key};
+use super::columns::{Column, EMAIL, Field, PHONE, normalize_name};
 use super::table::{Row, trim};
 use crate::collect::complete_name;
 use crate::sniff;
 
-const YES: &str = "true t yes y 1 x on wahr ja j vrai oui";
-const NO: &str = "false f no n 0 off falsch nein faux non";
-const ENABLED: &str = "active enabled activated confirmed aktiv aktiviert actif";
-const DISABLED: &str = "disabled inactive suspended archived blocked locked lockedout deactivated deleted expired \
+const TRUE_WORDS: &str = "true t yes y 1 x on wahr ja j vrai oui";
+const FALSE_WORDS: &str = "false f no n 0 off falsch nein faux non";
+const ENABLED_WORDS: &str = "active enabled activated confirmed aktiv aktiviert actif";
+const DISABLED_WORDS: &str = "disabled inactive suspended archived blocked locked lockedout deactivated deleted expired \
                         deprovisioned staged unconfirmed deaktiviert inaktiv gesperrt archiviert desactive inactif \
                         suspendu archive bloque";
 /// The statuses of enabled users who must set a password first, in Okta's API and reports and in Amazon Cognito.
@@ -36,11 +36,16 @@ pub(super) struct ParsedRow {
 /// Whether this is the example that Entra ID's template has below its header. Its password is public.
 pub(super) fn is_template_example(row: &Row) -> bool {
     let label = row.cells().next().and_then(|cell| cell.split_once(':'));
-    label.is_some_and(|(label, _)| is_one_of(&key(label), "example beispiel exemple"))
+    label.is_some_and(|(label, _)| is_one_of(&normalize_name(label), "example beispiel exemple"))
         || row.cells().any(|cell| cell == "myPassword1234")
 }
 
-pub(super) fn user(row: &Row, columns: &[Column], location: &str, is_update: bool) -> Result<ParsedRow, String> {
+pub(super) fn parse_user(
+    row: &Row,
+    columns: &[Column],
+    location: &str,
+    is_update: bool,
+) -> Result<ParsedRow, String> {
     check_hash_is_whole(row)?;
     check_shape(row, columns, is_update)?;
     let mut parsed = ParsedRow::default();
@@ -49,7 +54,7 @@ pub(super) fn user(row: &Row, columns: &[Column], location: &str, is_update: boo
             parsed.read_cell(field, header, cell)?;
         }
     }
-    parsed.settle_password()?;
+    parsed.resolve_password()?;
     let user = &mut parsed.user;
     if user.name.is_empty() {
         let email = user.profile.get("email").and_then(Value::as_str);
@@ -83,7 +88,9 @@ fn check_shape(row: &Row, columns: &[Column], is_update: bool) -> Result<(), Str
     let mut filled = row.cells().map(trim).filter(|cell| !cell.is_empty());
     let (first, is_alone) = (filled.next().unwrap_or_default(), filled.next().is_none());
     let is_remark = first.starts_with('#') || first.contains([':', ' ']) && expected > 1;
-    if is_alone && is_remark && !FORMULA_ERRORS.contains(&first) || is_one_of(&key(first), "total summe gesamt") {
+    if is_alone && is_remark && !FORMULA_ERRORS.contains(&first)
+        || is_one_of(&normalize_name(first), "total summe gesamt")
+    {
         return Err("this row looks like a comment or a total, not a user: delete the row".to_owned());
     }
     let is_status = |column: &Column| matches!(column.field, Some(Field::Disabled | Field::Status));
@@ -104,7 +111,7 @@ impl ParsedRow {
         let unescaped = without_formula_escapes(value);
         let value = if matches!(field, Field::Password | Field::PasswordHash) { value } else { unescaped.as_str() };
         let user = &mut self.user;
-        let flag = || flag(value).ok_or_else(|| format!("the column \"{column}\" must be yes or no"));
+        let flag = || parse_bool(value).ok_or_else(|| format!("the column \"{column}\" must be yes or no"));
         let status =
             || format!("the status in the column \"{column}\" is missing or unknown: use active or disabled");
         match field {
@@ -119,7 +126,7 @@ impl ParsedRow {
             }
             Field::EmailVerified => drop(user.profile.insert("email_verified".to_owned(), flag()?.into())),
             Field::Groups => user.groups.extend(list(value)),
-            Field::Disabled => user.disabled |= is_one_of(&key(value), DISABLED) || flag()?,
+            Field::Disabled => user.disabled |= is_one_of(&normalize_name(value), DISABLED_WORDS) || flag()?,
             Field::Status | Field::NewStatus if is_one_of(&status_word(value), AWAITS_PASSWORD) => {
                 self.is_password_temporary = true;
             }
@@ -142,7 +149,7 @@ impl ParsedRow {
     }
 
     /// Moves a hash out of the password column. Otherwise, the hash itself would be a valid password.
-    fn settle_password(&mut self) -> Result<(), String> {
+    fn resolve_password(&mut self) -> Result<(), String> {
         let user = &mut self.user;
         if user.password.is_some() && user.password_hash.is_some() {
             return Err("this row has both a password and a password hash: remove one of them".to_owned());
@@ -185,21 +192,25 @@ fn is_one_of(word: &str, words: &str) -> bool {
     words.split_ascii_whitespace().any(|other| other == word)
 }
 
-fn flag(value: &str) -> Option<bool> {
+fn parse_bool(value: &str) -> Option<bool> {
     let word = value.to_lowercase();
     let word = word.strip_suffix(".0").unwrap_or(&word);
-    [(YES, true), (NO, false)].into_iter().find(|(words, _)| is_one_of(word, words)).map(|(_, flag)| flag)
+    [(TRUE_WORDS, true), (FALSE_WORDS, false)]
+        .into_iter()
+        .find(|(words, _)| is_one_of(word, words))
+        .map(|(_, flag)| flag)
 }
 
-/// Unlike [`key`], this keeps punctuation: "active?" is not a status.
+/// Unlike [`normalize_name`], this keeps punctuation: "active?" is not a status.
 fn status_word(value: &str) -> String {
     value.to_lowercase().replace('é', "e").replace([' ', '_'], "")
 }
 
 fn is_enabled(value: &str) -> Option<bool> {
     let word = status_word(value);
-    let named = [(ENABLED, true), (DISABLED, false)].into_iter().find(|(words, _)| is_one_of(&word, words));
-    named.map(|(_, is_enabled)| is_enabled).or_else(|| flag(value))
+    let named =
+        [(ENABLED_WORDS, true), (DISABLED_WORDS, false)].into_iter().find(|(words, _)| is_one_of(&word, words));
+    named.map(|(_, is_enabled)| is_enabled).or_else(|| parse_bool(value))
 }
 
 /// The items of a cell. A JSON array allows items that contain a separator.

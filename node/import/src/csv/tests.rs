@@ -3,18 +3,18 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::collect::testing::{assert_error, encodings, file, users};
+use crate::collect::testing::{assert_error, encodings, file, users_json};
 
 const CLEAN: &str = "username,email,given_name,family_name,groups,disabled\n\
                      ada,ada@example.org,Ada,Lovelace,\"staff,ops\",no\n\
                      zoe,zoe@example.org,Zoë,Müller,,yes\n";
 
-fn parse(bytes: impl AsRef<[u8]>) -> Parsed {
+fn parse(bytes: impl AsRef<[u8]>) -> ParseResult {
     read(&[file("f", bytes)])
 }
 
 fn first(text: &str) -> Value {
-    users(parse(text))[0].clone()
+    users_json(parse(text))[0].clone()
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn every_way_of_saving_gives_the_same_users() {
     .collect::<Vec<_>>();
     texts.extend(encodings(CLEAN));
     for text in texts {
-        assert_eq!(users(parse(&text)), expected, "{}", String::from_utf8_lossy(&text));
+        assert_eq!(users_json(parse(&text)), expected, "{}", String::from_utf8_lossy(&text));
     }
 }
 
@@ -59,7 +59,7 @@ fn google_workspace_download_has_no_passwords_and_keeps_suspensions() {
                 Cy,Young,cy@example.org,00ff,SHA-1,/,Active,,,,,False,Archived\n";
     let notes = parse(text).ok().unwrap().notes;
     assert!(notes[0].message.ends_with("Org Unit Path [Required], Recovery Email, Home Address"), "{notes:?}");
-    let users = users(parse(text));
+    let users = users_json(parse(text));
     let profile = json!({ "email": "ada@example.org", "name": "Ada Lovelace", "given_name": "Ada",
         "family_name": "Lovelace", "phone_number": "+1 555 0100" });
     assert_eq!(users[0], json!({ "name": "ada@example.org", "profile": profile }));
@@ -84,7 +84,7 @@ fn entra_download_and_template_have_opposite_status_columns() {
              Initial password [passwordProfile] Required,{block} [accountEnabled] Required\n\
              Example: Chris Green, chris@example.com, public, No\nAda,ada@example.org,s3cret,No\nBob,b@example.org,,Yes\n"
         );
-        let users = users(parse(template));
+        let users = users_json(parse(template));
         let profile = json!({ "name": "Ada", "email": "ada@example.org" });
         assert_eq!(users[0], json!({ "name": "ada@example.org", "password": "s3cret", "profile": profile }));
         assert_eq!((&users[1]["disabled"], &users[2]), (&json!(true), &Value::Null));
@@ -199,7 +199,7 @@ fn several_files_share_their_groups() {
     let groups: Vec<&str> = source.records.groups.iter().map(|group| group.name.as_str()).collect();
     assert_eq!(groups, ["ops", "staff"]);
     assert_eq!(source.records.users[2].location, "b, row 3");
-    assert_eq!(row_of(&source.records.users[2].location), Some(3));
+    assert_eq!(row_number(&source.records.users[2].location), Some(3));
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn only_addresses_without_a_status_are_trusted_or_warned_about() {
     for (is_trusted, ada) in [(true, json!(true)), (false, Value::Null)] {
         let source = source().with_email_trust(is_trusted);
         assert_eq!(source.email_warning().is_some(), !is_trusted);
-        let users = users(Ok(source));
+        let users = users_json(Ok(source));
         assert_eq!(
             [0, 1, 2].map(|at| users[at]["profile"]["email_verified"].clone()),
             [ada, json!(false), Value::Null]

@@ -6,7 +6,7 @@ use symbolon_api::bulk::{BulkRequest, PlannedRow, UpdateRow};
 use symbolon_api::import::{ImportOptions, ImportedUser, Note, Records};
 
 use super::{Column, Field};
-use crate::{MAX_ERRORS, note};
+use crate::{MAX_ERRORS, note_at};
 
 /// What one file states about each of its users, without credentials.
 pub fn update_rows(records: &Records, columns: &[Column], options: &ImportOptions) -> Vec<UpdateRow> {
@@ -41,9 +41,9 @@ pub fn take_updates(
             continue;
         };
         if !seen.insert(username) {
-            errors.push(note(&user.location, "an earlier row refers to the same user: remove one of the rows"));
+            errors.push(note_at(&user.location, "an earlier row refers to the same user: remove one of the rows"));
         }
-        errors.extend(row.error.map(|message| note(&user.location, message)));
+        errors.extend(row.error.map(|message| note_at(&user.location, message)));
         needed.extend(row.new_groups);
         requests.extend(row.request);
     }

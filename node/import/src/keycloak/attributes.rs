@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::model::{User, non_empty};
-use super::{Context, Report};
+use super::{Diagnostics, RealmContext};
 
 pub type Attributes = BTreeMap<String, Vec<String>>;
 
@@ -39,7 +39,7 @@ pub const STANDARD_CLAIMS: [(&str, &str); 15] = [
     ("phone_number_verified", "phoneNumberVerified"),
 ];
 /// The members of the `address` claim, with the attribute that each comes from.
-pub const ADDRESS: [(&str, &str); 6] = [
+pub const ADDRESS_ATTRIBUTES: [(&str, &str); 6] = [
     ("formatted", "formatted"),
     ("street_address", "street"),
     ("locality", "locality"),
@@ -49,7 +49,7 @@ pub const ADDRESS: [(&str, &str); 6] = [
 ];
 /// Attributes that have a meaning of their own in Symbolon, besides the profile fields.
 #[rustfmt::skip]
-const RESERVED: [&str; 11] = [
+const RESERVED_ATTRIBUTES: [&str; 11] = [
     REALM_ROLES, CLIENT_ROLES, INHERITED_GROUPS, SERVICE_CLIENT_ID, "address", "groups", "id", "name", "path",
     "updated_at", "username",
 ];
@@ -61,58 +61,59 @@ pub const OTHER_PROPERTIES: [&str; 6] =
 
 /// What a mapper reads from a user.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Field<'a> {
+pub enum UserField<'a> {
     Property(&'a str),
     Attribute(&'a str),
 }
 
-impl<'a> Field<'a> {
+impl<'a> UserField<'a> {
     /// The property with this name, or else the attribute.
-    pub fn named(name: &'a str) -> Self {
+    pub fn from_name(name: &'a str) -> Self {
         match SHARED_PROPERTIES.contains(&name) || OTHER_PROPERTIES.contains(&name) {
-            true => Field::Property(name),
-            false => Field::Attribute(name),
+            true => UserField::Property(name),
+            false => UserField::Attribute(name),
         }
     }
 
     /// The `from` of a `property` mapping that has the same value.
     pub fn profile_field(self) -> Option<&'static str> {
         let mut fields = STANDARD_CLAIMS.into_iter().chain([("username", "username"), ("id", "id")]);
-        fields.find(|(_, name)| Field::named(name) == self).map(|(field, _)| field)
+        fields.find(|(_, name)| UserField::from_name(name) == self).map(|(field, _)| field)
     }
 
     /// The attribute that stores the value. A Keycloak attribute named `realm_roles` must not grant roles.
     pub fn stored_name(self) -> String {
-        let is_reserved = |name: &str| RESERVED.contains(&name) || STANDARD_CLAIMS.iter().any(|(it, _)| *it == name);
+        let is_reserved =
+            |name: &str| RESERVED_ATTRIBUTES.contains(&name) || STANDARD_CLAIMS.iter().any(|(it, _)| *it == name);
         match self {
-            Field::Property(name) => format!("keycloak_property_{name}"),
-            Field::Attribute(name) if is_reserved(name) || name.starts_with("keycloak_") => {
+            UserField::Property(name) => format!("keycloak_property_{name}"),
+            UserField::Attribute(name) if is_reserved(name) || name.starts_with("keycloak_") => {
                 format!("keycloak_attribute_{name}")
             }
-            Field::Attribute(name) => name.to_owned(),
+            UserField::Attribute(name) => name.to_owned(),
         }
     }
 
     pub fn values_for(self, user: &User) -> Vec<String> {
         let text = |value: &Option<String>| non_empty(value.as_ref()).map(str::to_owned);
         Vec::from_iter(match self {
-            Field::Attribute(name) => return user.attributes.all(name),
-            Field::Property("id") => text(&user.id),
-            Field::Property("username") => text(&user.username).map(|name| name.to_lowercase()),
-            Field::Property("firstName") => text(&user.first_name),
-            Field::Property("lastName") => text(&user.last_name),
-            Field::Property("email") => text(&user.email).map(|email| email.to_lowercase()),
-            Field::Property("emailVerified") => {
+            UserField::Attribute(name) => return user.attributes.all_values(name),
+            UserField::Property("id") => text(&user.id),
+            UserField::Property("username") => text(&user.username).map(|name| name.to_lowercase()),
+            UserField::Property("firstName") => text(&user.first_name),
+            UserField::Property("lastName") => text(&user.last_name),
+            UserField::Property("email") => text(&user.email).map(|email| email.to_lowercase()),
+            UserField::Property("emailVerified") => {
                 text(&user.email).map(|_| (user.email_verified == Some(true)).to_string())
             }
-            Field::Property(_) => None,
+            UserField::Property(_) => None,
         })
     }
 }
 
-impl Context<'_> {
+impl RealmContext<'_> {
     /// The values of the fields that mappings read as attributes.
-    pub fn mapped_attributes(&self, values: impl Fn(Field<'_>) -> Vec<String>) -> Attributes {
+    pub fn mapped_attributes(&self, values: impl Fn(UserField<'_>) -> Vec<String>) -> Attributes {
         self.mappings.stored.iter().map(|field| (field.stored_name(), values(*field))).collect()
     }
 }
@@ -122,10 +123,10 @@ pub fn is_storable(text: &str, max_bytes: usize) -> bool {
 }
 
 /// The attributes within the node's limits, if there are any. Reports the rest.
-pub fn limited(all: Attributes, location: &str, report: &mut Report) -> Option<Attributes> {
+pub fn apply_limits(all: Attributes, location: &str, report: &mut Diagnostics) -> Option<Attributes> {
     let mut all = Vec::from_iter(all);
     // Losing one of the reserved attributes could add a group to a token.
-    all.sort_by_key(|(name, _)| (!RESERVED.contains(&name.as_str()), name.ends_with("_roles")));
+    all.sort_by_key(|(name, _)| (!RESERVED_ATTRIBUTES.contains(&name.as_str()), name.ends_with("_roles")));
     let (mut kept, mut room) = (Attributes::new(), MAX_TOTAL_BYTES);
     for (name, mut values) in all {
         let count = values.len();
@@ -141,11 +142,11 @@ pub fn limited(all: Attributes, location: &str, report: &mut Report) -> Option<A
                  values each, one line of {MAX_VALUE_BYTES} bytes per value, and {} KiB in total",
                 MAX_TOTAL_BYTES >> 10
             );
-            report.note(location, message);
+            report.add_note(location, message);
             report.facts.truncated.entry(name.clone()).or_insert_with(|| location.to_owned());
         }
         if !values.is_empty() {
-            report.facts.measure(&name, values.iter().map(String::as_str));
+            report.facts.record_max_size(&name, values.iter().map(String::as_str));
             room = room.saturating_sub(name.len());
             kept.insert(name, values);
         }

@@ -9,15 +9,15 @@ use symbolon_api::import::{ImportedApp, ImportedScope};
 
 use super::files::{Export, MASTER};
 use super::mappers::AppMappings;
-use super::model::{Client, OPENID, User, is_placeholder, non_empty};
+use super::model::{Client, OIDC_PROTOCOL, User, is_placeholder, non_empty};
 use super::roles::is_management_client;
-use super::verdict::{CHECK_UNUSED, Difference, Outcome, Verdict};
-use super::{Context, Report, redirects};
+use super::verdict::{AppComparison, CHECK_UNUSED, ComparisonOutcome, Difference};
+use super::{Diagnostics, RealmContext, redirects};
 
 const BUILT_IN_CLIENTS: [&str; 6] =
     ["account", "account-console", "admin-cli", "admin-permissions", "broker", "security-admin-console"];
 /// Client attributes that turn on a field of the same meaning.
-const SWITCHES: [(&str, &str); 3] = [
+const BOOLEAN_ATTRIBUTES: [(&str, &str); 3] = [
     ("require.pushed.authorization.requests", "require_pushed_authorization_requests"),
     ("dpop.bound.access.tokens", "dpop_bound_access_tokens"),
     ("tls.client.certificate.bound.access.tokens", "tls_client_certificate_bound_access_tokens"),
@@ -47,14 +47,14 @@ fn is_built_in(export: &Export<'_>, client: &Client) -> bool {
 }
 
 pub fn is_imported(export: &Export<'_>, client: &Client) -> bool {
-    !is_built_in(export, client) && client.protocol.as_deref().is_none_or(|protocol| protocol == OPENID)
+    !is_built_in(export, client) && client.protocol.as_deref().is_none_or(|protocol| protocol == OIDC_PROTOCOL)
 }
 
 /// The apps, the scopes that they need, and the verdicts.
 pub fn convert<'a>(
-    context: &'a Context<'a>,
-    report: &mut Report,
-) -> (Vec<ImportedApp>, Vec<ImportedScope>, Vec<Verdict>) {
+    context: &'a RealmContext<'a>,
+    report: &mut Diagnostics,
+) -> (Vec<ImportedApp>, Vec<ImportedScope>, Vec<AppComparison>) {
     let (export, accounts) = (context.export, context.export.service_accounts());
     let (mut apps, mut scopes, mut verdicts) = (Vec::new(), BTreeSet::new(), Vec::new());
     // A built-in client has a service account only if an administrator added one.
@@ -63,12 +63,13 @@ pub fn convert<'a>(
     for client in export.realm.clients.iter().filter(is_reported) {
         let (location, client_id) = (location(export, client), client.client_id.clone());
         let app = ImportedApp { location: location.clone(), client_id: client_id.clone(), ..ImportedApp::default() };
-        let verdict = Verdict { client_id, location, verdict: Outcome::Unchanged, differences: Vec::new() };
+        let verdict =
+            AppComparison { client_id, location, verdict: ComparisonOutcome::Unchanged, differences: Vec::new() };
         let Some(mapped) = context.mappings.apps.get(&*client.client_id).filter(|_| is_imported(export, client))
         else {
-            verdicts.push(Verdict {
-                verdict: Outcome::NotImported,
-                differences: vec![omission(export, client)],
+            verdicts.push(AppComparison {
+                verdict: ComparisonOutcome::NotImported,
+                differences: vec![explain_omission(export, client)],
                 ..verdict
             });
             continue;
@@ -76,29 +77,29 @@ pub fn convert<'a>(
         let account = accounts.get(&*client.client_id).copied();
         let mut converter = Converter { context, client, mapped, account, app, verdict, report };
         converter.set("keycloak_realm", export.url_name());
-        converter.authentication();
-        converter.grants();
-        converter.introspection();
-        converter.addresses();
-        converter.tokens();
+        converter.convert_authentication();
+        converter.convert_grants();
+        converter.convert_introspection();
+        converter.convert_urls();
+        converter.convert_token_settings();
         converter.claim_mappings();
-        scopes.extend(converter.scopes());
+        scopes.extend(converter.convert_scopes());
         converter.service_account();
-        let visible = converter.roles();
-        converter.compare(visible.as_ref());
-        converter.access();
+        let visible = converter.convert_roles();
+        converter.compare_claims(visible.as_ref());
+        converter.convert_access();
         apps.push(converter.app);
         verdicts.push(converter.verdict);
     }
     verdicts.retain(|verdict| !context.options.import.skip_apps.contains(&verdict.client_id));
     for verdict in &verdicts {
-        verdict.differences.iter().for_each(|difference| report.note(&verdict.location, difference.to_string()));
+        verdict.differences.iter().for_each(|difference| report.add_note(&verdict.location, difference.to_string()));
     }
-    (apps, context.scopes.records(scopes), verdicts)
+    (apps, context.scopes.scope_records(scopes), verdicts)
 }
 
 /// The IDs of the apps that do not admit every user who has signed in.
-pub fn restricted<'a>(context: &Context<'a>) -> BTreeSet<&'a str> {
+pub fn restricted_app_ids<'a>(context: &RealmContext<'a>) -> BTreeSet<&'a str> {
     let clients = context.export.realm.clients.iter().filter(|client| is_imported(context.export, client));
     let is_restricted =
         |it: &&Client| it.enabled == Some(false) || has_level(it) || !lost_rules(context, it).is_empty();
@@ -106,7 +107,7 @@ pub fn restricted<'a>(context: &Context<'a>) -> BTreeSet<&'a str> {
 }
 
 /// What decided access to the client in Keycloak, and is not imported.
-fn lost_rules(context: &Context<'_>, client: &Client) -> Vec<String> {
+fn lost_rules(context: &RealmContext<'_>, client: &Client) -> Vec<String> {
     let overrides = &client.authentication_flow_binding_overrides;
     let steps = Vec::from_iter(context.flow.unknown_steps.iter().map(String::as_str)).join(", ");
     let mut policies = client.authorization_settings.iter().flat_map(|settings| settings.policies.iter());
@@ -125,32 +126,32 @@ fn has_level(client: &Client) -> bool {
     ["minimum.acr.value", "default.acr.values"].iter().any(|name| client.attributes.get(name).is_some())
 }
 
-fn omission(export: &Export<'_>, client: &Client) -> Difference {
+fn explain_omission(export: &Export<'_>, client: &Client) -> Difference {
     if is_built_in(export, client) {
-        return Difference::setting(
+        return Difference::for_setting(
             "a built-in client's service account is not imported",
             "use an API token, or add an app",
         );
     }
     if client.protocol.as_deref() != Some("saml") {
-        return Difference::setting("the client's protocol is not supported", "use OpenID Connect or SAML");
+        return Difference::for_setting("the client's protocol is not supported", "use OpenID Connect or SAML");
     }
     let consumer = client.attributes.get("saml_assertion_consumer_url_post");
     let consumer = consumer.or(client.redirect_uris.iter().map(String::as_str).find(|uri| !uri.contains('*')));
-    let consumer = consumer.map_or_else(|| "URL".to_owned(), |url| redirects::absolute(client, url));
+    let consumer = consumer.map_or_else(|| "URL".to_owned(), |url| redirects::absolute_url(client, url));
     let remedy = format!(
         "run `symbolon app add NAME {} {}`",
-        quoted(&format!("saml_entity_id={}", client.client_id)),
-        quoted(&format!("saml_acs_urls={consumer}")),
+        shell_quote(&format!("saml_entity_id={}", client.client_id)),
+        shell_quote(&format!("saml_acs_urls={consumer}")),
     );
-    Difference::setting(
+    Difference::for_setting(
         "the SAML client is not imported, because it needs a new certificate and sign-on URL",
         &remedy,
     )
 }
 
 /// The text as one word of a shell command.
-fn quoted(text: &str) -> String {
+fn shell_quote(text: &str) -> String {
     match text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/=+@".contains(&byte)) {
         true => text.to_owned(),
         false => format!("'{}'", text.replace(char::is_control, " ").replace('\'', r"'\''")),
@@ -159,14 +160,14 @@ fn quoted(text: &str) -> String {
 
 /// Builds the record for one client.
 pub struct Converter<'a, 'r> {
-    pub context: &'a Context<'a>,
+    pub context: &'a RealmContext<'a>,
     pub client: &'a Client,
     pub mapped: &'a AppMappings<'a>,
     /// The user of its service account.
     pub account: Option<&'a User>,
     app: ImportedApp,
-    pub verdict: Verdict,
-    pub report: &'r mut Report,
+    pub verdict: AppComparison,
+    pub report: &'r mut Diagnostics,
 }
 
 impl Converter<'_, '_> {
@@ -174,12 +175,12 @@ impl Converter<'_, '_> {
         self.app.profile.insert(field.to_owned(), value.into());
     }
 
-    pub fn note(&mut self, message: impl Into<String>) {
-        self.report.note(&self.app.location, message);
+    pub fn add_note(&mut self, message: impl Into<String>) {
+        self.report.add_note(&self.app.location, message);
     }
 
-    pub fn differs(&mut self, message: &str, remedy: &str) {
-        self.verdict.add(Difference::setting(message, remedy));
+    pub fn add_difference(&mut self, message: &str, remedy: &str) {
+        self.verdict.add_difference(Difference::for_setting(message, remedy));
     }
 
     /// Whether users can get tokens for the app.
@@ -199,29 +200,29 @@ impl Converter<'_, '_> {
         self.client.standard_flow_enabled != Some(false) && self.client.bearer_only != Some(true)
     }
 
-    fn authentication(&mut self) {
+    fn convert_authentication(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         if let Some(id) = self.context.options.import.map_apps.get(&client.client_id) {
-            self.differs(&format!("the client ID is now {id}, also in azp and aud"), "change it in the app");
+            self.add_difference(&format!("the client ID is now {id}, also in azp and aud"), "change it in the app");
         }
-        let has_keys = self.keys();
+        let has_keys = self.convert_keys();
         let method = match client.client_authenticator_type.as_deref().unwrap_or("client-secret") {
             _ if self.is_public() => "none",
             _ if self.is_disabled() => "client_secret_basic",
             "client-jwt" if has_keys => "private_key_jwt",
             kind @ ("client-secret" | "client-secret-jwt") => {
-                self.secret(kind == "client-secret");
+                self.convert_secret(kind == "client-secret");
                 if kind == "client-secret" { "client_secret_basic" } else { "client_secret_jwt" }
             }
             "client-jwt" => {
-                self.differs(
+                self.add_difference(
                     "the client's key is not imported",
                     "set jwks and token_endpoint_auth_method=private_key_jwt",
                 );
                 "client_secret_basic"
             }
             kind => {
-                self.differs(
+                self.add_difference(
                     &format!("client authentication by {kind} is not imported"),
                     "set token_endpoint_auth_method",
                 );
@@ -229,7 +230,7 @@ impl Converter<'_, '_> {
             }
         };
         self.set("token_endpoint_auth_method", method);
-        for (_, field) in SWITCHES.into_iter().filter(|(attribute, _)| attributes.is_on(attribute)) {
+        for (_, field) in BOOLEAN_ATTRIBUTES.into_iter().filter(|(attribute, _)| attributes.is_on(attribute)) {
             self.set(field, true);
         }
         if attributes.get("request.object.required").is_some_and(|required| required != "not required") {
@@ -238,14 +239,17 @@ impl Converter<'_, '_> {
     }
 
     /// A hash can replace the secret only if the app sends the secret itself.
-    fn secret(&mut self, is_sent: bool) {
+    fn convert_secret(&mut self, is_sent: bool) {
         let client = self.client;
         let Some(secret) = client.secret.as_ref().filter(|secret| !is_placeholder(secret)) else {
-            return self.differs("the export has no client secret, or a placeholder", NEW_SECRET);
+            return self.add_difference("the export has no client secret, or a placeholder", NEW_SECRET);
         };
         self.app.secret = Some(secret.clone());
         if client.attributes.get("client.secret.rotated").is_some() {
-            self.differs("the client secret from before the last rotation is not imported", "use the current one");
+            self.add_difference(
+                "the client secret from before the last rotation is not imported",
+                "use the current one",
+            );
         }
         if SECRET_BYTES.contains(&secret.len()) && secret.bytes().all(|byte| byte.is_ascii_graphic()) {
             return;
@@ -253,21 +257,21 @@ impl Converter<'_, '_> {
         if is_sent && self.context.options.allows_short_secrets {
             let hash = data_encoding::BASE64.encode(&Sha256::digest(secret.as_bytes()));
             (self.app.secret, self.app.secret_hash) = (None, Some(format!("{{SHA256}}{hash}").into()));
-            return self.note(format!("the weak client secret is kept, and may be guessed: {NEW_SECRET} soon"));
+            return self.add_note(format!("the weak client secret is kept, and may be guessed: {NEW_SECRET} soon"));
         }
         let (least, most) = SECRET_BYTES.into_inner();
         let flag = if is_sent { ", or import with --allow-weak short-secret" } else { "" };
         let message = format!(
             "the client secret is not imported, because it is not {least} to {most} visible ASCII characters"
         );
-        self.differs(&message, &format!("{NEW_SECRET}{flag}"));
+        self.add_difference(&message, &format!("{NEW_SECRET}{flag}"));
     }
 
     /// Imports the client's public keys, and returns whether it has any. Certificates are not converted.
-    fn keys(&mut self) -> bool {
+    fn convert_keys(&mut self) -> bool {
         let attributes = &self.client.attributes;
         let chosen = |switch, name| attributes.get(name).filter(|_| attributes.is_on(switch));
-        let url = chosen("use.jwks.url", "jwks.url").map(|url| redirects::absolute(self.client, url));
+        let url = chosen("use.jwks.url", "jwks.url").map(|url| redirects::absolute_url(self.client, url));
         let url = url.filter(|url| redirects::is_web_url(url, false)).map(|url| ("jwks_uri", url.into()));
         let set = chosen("use.jwks.string", "jwks.string").and_then(|text| serde_json::from_str::<Value>(text).ok());
         let key = attributes.get("jwt.credential.public.key").filter(|_| !attributes.is_on("use.jwks.url"));
@@ -275,7 +279,7 @@ impl Converter<'_, '_> {
         url.or(set.or(key).map(|keys| ("jwks", keys))).map(|(field, value)| self.set(field, value)).is_some()
     }
 
-    fn grants(&mut self) {
+    fn convert_grants(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         let is_active = !self.is_disabled() && client.bearer_only != Some(true);
         let has_device_flow = attributes.is_on("oauth2.device.authorization.grant.enabled");
@@ -300,27 +304,27 @@ impl Converter<'_, '_> {
             (client.direct_access_grants_enabled == Some(true), "direct access grants (passwords) are not supported"),
         ];
         for (_, message) in flows.into_iter().filter(|(is_used, _)| *is_used) {
-            self.differs(message, "if the app uses that flow, change it to the code flow");
+            self.add_difference(message, "if the app uses that flow, change it to the code flow");
         }
         for (name, message, remedy) in LOST_FEATURES {
             if attributes.get(name).is_some_and(|value| value != "false") {
-                self.differs(message, remedy);
+                self.add_difference(message, remedy);
             }
         }
     }
 
-    fn introspection(&mut self) {
+    fn convert_introspection(&mut self) {
         let is_unchecked = self.context.export.realm.is_older_than(AUDIENCE_CHECK_VERSION)
             || self.client.attributes.is_on("allow.token.introspection.without.audience.check");
         if is_unchecked && !self.is_public() && !self.is_disabled() {
             self.set("introspects_all", true);
-            self.note(
+            self.add_note(
                 "the app can introspect all tokens of the realm, as in Keycloak: clear introspects_all if unused",
             );
         }
     }
 
-    fn addresses(&mut self) {
+    fn convert_urls(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         // Built-in names are translation keys, such as `${client_account}`.
         let name = non_empty(client.name.as_ref()).filter(|name| !name.starts_with("${"));
@@ -329,7 +333,7 @@ impl Converter<'_, '_> {
             self.redirect_uris();
         }
         if non_empty(client.admin_url.as_ref()).is_some() && attributes.get("backchannel.logout.url").is_none() {
-            self.differs(
+            self.add_difference(
                 "the admin URL receives no logout requests",
                 "set backchannel_logout_uri if the app needs them",
             );
@@ -342,12 +346,12 @@ impl Converter<'_, '_> {
             ("backchannel_logout_uri", attributes.get("backchannel.logout.url")),
         ];
         for (field, url) in links {
-            match url.map(|url| redirects::absolute(client, url)) {
+            match url.map(|url| redirects::absolute_url(client, url)) {
                 Some(url) if redirects::is_web_url(&url, field == "backchannel_logout_uri") => self.set(field, url),
                 Some(_) if field == "backchannel_logout_uri" => {
-                    self.differs("the back-channel logout URL is not valid", "set backchannel_logout_uri");
+                    self.add_difference("the back-channel logout URL is not valid", "set backchannel_logout_uri");
                 }
-                Some(_) => self.note(format!("the URL for {field} is not imported: set an absolute https URL")),
+                Some(_) => self.add_note(format!("the URL for {field} is not imported: set an absolute https URL")),
                 None => {}
             }
         }
@@ -356,16 +360,16 @@ impl Converter<'_, '_> {
     fn redirect_uris(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         let listed = || client.redirect_uris.iter().map(String::as_str);
-        let sign_in = redirects::convert(client, listed());
+        let sign_in = redirects::convert_redirects(client, listed());
         let entries = Vec::from_iter(attributes.get("post.logout.redirect.uris").unwrap_or("+").split("##"));
         let inherited = listed().filter(|_| entries.contains(&"+"));
         let own = entries.iter().copied().filter(|entry| !matches!(*entry, "+" | "-"));
-        let sign_out = redirects::convert(client, inherited.chain(own));
+        let sign_out = redirects::convert_redirects(client, inherited.chain(own));
 
-        self.pkce(sign_in.uris.iter().any(|uri| redirects::is_native(uri)));
+        self.convert_pkce(sign_in.uris.iter().any(|uri| redirects::is_native(uri)));
         if self.is_public() && sign_in.uris.iter().any(|uri| !uri.starts_with("https://")) {
             let message = "users must give consent at every sign-in that returns to a redirect URI without https";
-            self.differs(message, "use https where possible");
+            self.add_difference(message, "use https where possible");
         }
         for (field, action, uris) in
             [("redirect_uris", "sign-in", sign_in), ("post_logout_redirect_uris", "sign-out", sign_out)]
@@ -373,17 +377,17 @@ impl Converter<'_, '_> {
             if !uris.unmatched.is_empty() {
                 let message =
                     format!("{action} cannot return to every URI that matches {:?}", uris.unmatched.join(", "));
-                let command = format!("symbolon app set {} {field}+=URI", quoted(&client.client_id));
-                self.differs(&message, &format!("for each one that the app sends, run `{command}`"));
+                let command = format!("symbolon app set {} {field}+=URI", shell_quote(&client.client_id));
+                self.add_difference(&message, &format!("for each one that the app sends, run `{command}`"));
             }
             self.set(field, Vec::from_iter(uris.uris));
         }
     }
 
-    fn pkce(&mut self, is_native: bool) {
+    fn convert_pkce(&mut self, is_native: bool) {
         match self.client.attributes.get("pkce.code.challenge.method") {
             Some("S256") => return,
-            Some(_) => return self.differs("the PKCE method plain is not supported", "use S256 in the app"),
+            Some(_) => return self.add_difference("the PKCE method plain is not supported", "use S256 in the app"),
             None if self.is_public() => {}
             None => {
                 self.set("pkce_optional", true);
@@ -394,22 +398,22 @@ impl Converter<'_, '_> {
         }
         if self.context.options.allows_no_pkce {
             self.set("pkce_exempt", true);
-            return self.note("the app may omit PKCE, so a stolen code can be redeemed: clear pkce_exempt soon");
+            return self.add_note("the app may omit PKCE, so a stolen code can be redeemed: clear pkce_exempt soon");
         }
         let message = match self.is_public() {
             true => "public clients must use PKCE with S256",
             false => "the app must use PKCE while it has a localhost or custom-scheme redirect URI",
         };
-        self.differs(message, "turn it on in the app, or import with --allow-weak no-pkce");
+        self.add_difference(message, "turn it on in the app, or import with --allow-weak no-pkce");
     }
 
-    fn access(&mut self) {
+    fn convert_access(&mut self) {
         if self.is_disabled() {
             let message = "the client or its realm is disabled, so the app has no users, grant types or secret";
-            return self.differs(message, "set them when the app is needed again");
+            return self.add_difference(message, "set them when the app is needed again");
         }
         if self.client.authorization_services_enabled == Some(true) {
-            self.differs(
+            self.add_difference(
                 "authorization services (UMA) are not supported",
                 "if the app uses them, check roles instead",
             );
@@ -418,7 +422,7 @@ impl Converter<'_, '_> {
         self.app.everyone = lost_rules.is_empty();
         for rule in lost_rules {
             let remedy = "allow groups with `symbolon app set ID for=GROUP`";
-            self.differs(&format!("no user has access, because {rule} not imported"), remedy);
+            self.add_difference(&format!("no user has access, because {rule} not imported"), remedy);
         }
         if self.client.consent_required == Some(true) {
             self.set("consent_required", true);
@@ -427,7 +431,7 @@ impl Converter<'_, '_> {
         if self.app.second_factor {
             let message =
                 "the app requires a second factor of all users, because Keycloak required one of some or all";
-            self.differs(message, "ask its users to enroll one");
+            self.add_difference(message, "ask its users to enroll one");
         }
     }
 }

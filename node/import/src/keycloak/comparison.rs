@@ -1,14 +1,15 @@
-//! Finds the differences that depend on the realm's users, groups and roles, although a mapper was translated.
+//! Finds claims that will differ from Keycloak's even though their mapper was converted, because of the realm's
+//! particular users, groups and roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Context;
-use super::attributes::{CLIENT_ROLES, Field, REALM_ROLES};
+use super::RealmContext;
+use super::attributes::{CLIENT_ROLES, REALM_ROLES, UserField};
 use super::clients::Converter;
-use super::mapping::{Mapping, Origin};
+use super::mapping::{Mapping, MappingSource};
 use super::model::User;
-use super::roles::{RoleSet, entry};
-use super::verdict::{ACCESS, CHECK_UNUSED, Difference, ID, INTROSPECTION};
+use super::roles::{RoleSet, format_role};
+use super::verdict::{ACCESS_TOKEN, CHECK_UNUSED, Difference, ID_TOKEN, INTROSPECTION};
 
 /// A node puts at most 8 KiB of claims in a token. The rest of that is assumed for names and profile fields.
 const LARGE_TOKEN_BYTES: usize = 7 << 10;
@@ -39,32 +40,32 @@ fn json_bytes<'v>(values: impl IntoIterator<Item = &'v str>) -> usize {
 }
 
 impl RealmFacts {
-    pub fn measure<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
+    pub fn record_max_size<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
         let largest = self.bytes.entry(name.to_owned()).or_default();
         *largest = json_bytes(values).max(*largest);
     }
 
     /// Records where the values of a user or a service account cannot be reproduced.
-    pub fn inspect(&mut self, context: &Context<'_>, user: &User, location: &str) {
-        let (direct, groups) = (context.groups.direct(user), context.groups.effective(user));
-        self.measure("groups", direct.iter().map(|group| &*group.path));
+    pub fn inspect_user(&mut self, context: &RealmContext<'_>, user: &User, location: &str) {
+        let (direct, groups) = (context.groups.direct_groups(user), context.groups.effective_groups(user));
+        self.record_max_size("groups", direct.iter().map(|group| &*group.path));
         for name in user.attributes.names().filter(|name| user.attributes.has_blank(name)) {
-            self.blank.entry(Field::Attribute(name).stored_name()).or_insert_with(|| location.to_owned());
+            self.blank.entry(UserField::Attribute(name).stored_name()).or_insert_with(|| location.to_owned());
         }
         for (name, value) in [("firstName", &user.first_name), ("lastName", &user.last_name)] {
             // The profile keeps an empty name, but a stored attribute does not.
-            if context.mappings.stored.contains(&Field::Property(name))
+            if context.mappings.stored.contains(&UserField::Property(name))
                 && value.as_ref().is_some_and(|text| text.trim().is_empty())
             {
-                self.blank.entry(Field::Property(name).stored_name()).or_insert_with(|| location.to_owned());
+                self.blank.entry(UserField::Property(name).stored_name()).or_insert_with(|| location.to_owned());
             }
         }
         for field in &context.mappings.stored {
             let own = field.values_for(user);
             let inherited =
-                BTreeSet::from_iter(groups.iter().map(|it| it.values(*field)).filter(|it| !it.is_empty()));
+                BTreeSet::from_iter(groups.iter().map(|it| it.field_values(*field)).filter(|it| !it.is_empty()));
             let all = BTreeSet::from_iter(inherited.iter().flatten().chain(&own));
-            let is_overridden = matches!(direct[..], [only] if !only.values(*field).is_empty());
+            let is_overridden = matches!(direct[..], [only] if !only.field_values(*field).is_empty());
             for (map, applies) in [
                 (&mut self.contested, own.is_empty() && inherited.len() > 1 && !is_overridden),
                 (&mut self.unordered, own.is_empty() && inherited.iter().any(|values| values.len() > 1)),
@@ -74,15 +75,15 @@ impl RealmFacts {
                     map.entry(field.stored_name()).or_insert_with(|| location.to_owned());
                 }
             }
-            self.measure(&field.stored_name(), all.into_iter().map(String::as_str));
+            self.record_max_size(&field.stored_name(), all.into_iter().map(String::as_str));
         }
     }
 
     fn differences(&self, mapping: &Mapping<'_>) -> Vec<Difference> {
         let name = match mapping.source {
-            Origin::RealmRoles => REALM_ROLES,
-            Origin::ClientRoles | Origin::RoleAudience => CLIENT_ROLES,
-            Origin::Groups => "groups",
+            MappingSource::RealmRoles => REALM_ROLES,
+            MappingSource::ClientRoles | MappingSource::RoleAudience => CLIENT_ROLES,
+            MappingSource::Groups => "groups",
             _ => mapping.from.as_deref().unwrap_or_default(),
         };
         let ambiguous = match (mapping.aggregate.is_some(), mapping.is_list()) {
@@ -108,14 +109,16 @@ impl RealmFacts {
         ];
         let cases = cases.into_iter();
         cases
-            .filter_map(|(at, message, remedy)| Some(mapping.differs(&format!("{message} (see {})", at?), remedy)))
+            .filter_map(|(at, message, remedy)| {
+                Some(mapping.to_difference(&format!("{message} (see {})", at?), remedy))
+            })
             .collect()
     }
 }
 
 impl<'a> Converter<'a, '_> {
     /// `visible` has the roles that the app can receive, unless it receives all.
-    pub fn compare(&mut self, visible: Option<&RoleSet<'a>>) {
+    pub fn compare_claims(&mut self, visible: Option<&RoleSet<'a>>) {
         let (context, mapped) = (self.context, self.mapped);
         let of_service = self.account.map(|account| context.effective_roles(account));
         let of_users = context.role_sets.iter().filter(|_| self.has_users());
@@ -127,40 +130,45 @@ impl<'a> Converter<'a, '_> {
             differences.extend(self.report.facts.differences(mapping));
             differences.extend(self.lost_roles(mapping, &held));
             differences.extend(self.lost_groups(mapping));
-            differences.extend(mapped.list[..index].iter().filter_map(|other| conflict(mapping, other)));
+            differences.extend(mapped.list[..index].iter().filter_map(|other| find_conflict(mapping, other)));
             differences.extend(special_claim(mapping));
         }
-        for target in [ID, ACCESS] {
+        for target in [ID_TOKEN, ACCESS_TOKEN] {
             let mappings = || mapped.list.iter().filter(|mapping| mapping.targets.contains(target));
             for roles in &subjects {
-                let total: usize = mappings().map(|mapping| self.size(mapping, roles)).sum();
+                let total: usize = mappings().map(|mapping| self.estimate_size(mapping, roles)).sum();
                 let may_be_dropped = |mapping: &&Mapping<'_>| match mapping.source {
-                    Origin::RoleAudience => self.size(mapping, roles) > MAX_AUDIENCE_BYTES,
-                    _ => total > LARGE_TOKEN_BYTES && self.size(mapping, roles) >= total / mapped.list.len(),
+                    MappingSource::RoleAudience => self.estimate_size(mapping, roles) > MAX_AUDIENCE_BYTES,
+                    _ => total > LARGE_TOKEN_BYTES && self.estimate_size(mapping, roles) >= total / mapped.list.len(),
                 };
                 differences.extend(mappings().filter(may_be_dropped).map(|mapping| {
                     let remedy = "limit the app's keycloak_roles or token_groups, or use introspection";
-                    Difference::claim(&mapping.top_level(), [target], "it may exceed the token's size limit", remedy)
+                    Difference::for_claim(
+                        &mapping.top_level_claim(),
+                        [target],
+                        "it may exceed the token's size limit",
+                        remedy,
+                    )
                 }));
             }
         }
-        differences.into_iter().for_each(|difference| self.verdict.add(difference));
+        differences.into_iter().for_each(|difference| self.verdict.add_difference(difference));
     }
 
     /// An estimate of the largest value, in bytes.
-    fn size(&self, mapping: &Mapping<'_>, roles: &RoleSet<'_>) -> usize {
+    fn estimate_size(&self, mapping: &Mapping<'_>, roles: &RoleSet<'_>) -> usize {
         let roles = || roles.iter().filter(|role| mapping.reads_role(**role));
         let clients = || BTreeSet::from_iter(roles().filter_map(|role| role.0));
         let largest = |name: &str| self.report.facts.bytes.get(name).copied().unwrap_or_default();
         match mapping.source {
-            Origin::RoleAudience => json_bytes(clients()),
-            Origin::RealmRoles | Origin::ClientRoles => {
+            MappingSource::RoleAudience => json_bytes(clients()),
+            MappingSource::RealmRoles | MappingSource::ClientRoles => {
                 json_bytes(roles().map(|role| role.1).chain(clients()))
                     + roles().count() * mapping.prefix.as_ref().map_or(0, String::len)
                     + clients().len() * r#":{"roles":[]}"#.len()
             }
-            Origin::Groups => largest("groups"),
-            Origin::Attribute => largest(mapping.from.as_deref().unwrap_or_default()),
+            MappingSource::Groups => largest("groups"),
+            MappingSource::Attribute => largest(mapping.from.as_deref().unwrap_or_default()),
             _ => json_bytes(mapping.value.as_deref()),
         }
     }
@@ -169,13 +177,14 @@ impl<'a> Converter<'a, '_> {
         let (context, mut differences) = (self.context, Vec::new());
         let roles = || held.iter().copied().filter(|role| mapping.reads_role(*role));
         if let Some(role) = roles().find(|role| !context.roles.is_representable(*role)) {
-            let message = format!("roles with an ambiguous or invalid name are missing, such as {:?}", entry(role));
-            differences.push(mapping.differs(&message, "rename the role or its client in Keycloak"));
+            let message =
+                format!("roles with an ambiguous or invalid name are missing, such as {:?}", format_role(role));
+            differences.push(mapping.to_difference(&message, "rename the role or its client in Keycloak"));
         }
-        let audience = mapping.value.as_deref().filter(|_| mapping.source == Origin::Audience);
+        let audience = mapping.value.as_deref().filter(|_| mapping.source == MappingSource::Audience);
         for id in BTreeSet::from_iter(roles().filter_map(|role| role.0).chain(audience)) {
             if let Some(new) = context.options.import.map_apps.get(id) {
-                differences.push(mapping.differs(&format!("{id} is now {new}"), "change the ID in the app"));
+                differences.push(mapping.to_difference(&format!("{id} is now {new}"), "change the ID in the app"));
             }
             if mapping.claim.is_none()
                 && self.has_users()
@@ -183,7 +192,7 @@ impl<'a> Converter<'a, '_> {
                 && context.restricted_apps.contains(id)
             {
                 let message = format!("{id} is missing for users who may not use that app");
-                differences.push(mapping.differs(&message, "give them access to it"));
+                differences.push(mapping.to_difference(&message, "give them access to it"));
             }
         }
         differences
@@ -196,47 +205,58 @@ impl<'a> Converter<'a, '_> {
         let groups = context.groups.nodes.iter();
         let lost = groups.filter(|group| options.import.skip_groups.contains(&group.name) || is_joined(&group.name));
         lost.filter(|group| {
-            mapping.source == Origin::Groups
-                || mapping.field.is_some_and(|field| !group.values(field).is_empty())
-                || context.roles.expand(group.roles()).into_iter().any(|role| mapping.reads_role(role))
+            mapping.source == MappingSource::Groups
+                || mapping.field.is_some_and(|field| !group.field_values(field).is_empty())
+                || context.roles.expand_composites(group.roles()).into_iter().any(|role| mapping.reads_role(role))
         })
         .filter(|_| self.has_users())
         .map(|group| {
             let message = format!("the group {} is skipped or replaced by an existing one", group.path);
-            mapping.differs(&message, "import it under a new name")
+            mapping.to_difference(&message, "import it under a new name")
         })
         .collect()
     }
 }
 
 /// Keycloak runs mappers in no fixed order, which matters if two write different values to one claim.
-fn conflict<'a>(first: &Mapping<'a>, second: &Mapping<'a>) -> Option<Difference> {
+fn find_conflict<'a>(first: &Mapping<'a>, second: &Mapping<'a>) -> Option<Difference> {
     let value = |mapping: &Mapping<'a>| Mapping {
         scope: None,
         is_unconditional: true,
         targets: [].into(),
         ..mapping.clone()
     };
-    let overlaps = first.claim.is_some() && first.path().iter().zip(&second.path()).all(|(one, other)| one == other);
+    let overlaps =
+        first.claim.is_some() && first.claim_path().iter().zip(&second.claim_path()).all(|(one, other)| one == other);
     let is_union = first.is_list() && second.is_list() && first.claim == second.claim;
     let targets = &first.targets & &second.targets;
     (overlaps && !is_union && !targets.is_empty() && value(first) != value(second)).then(|| {
         let message = "several mappers set it, and Keycloak may prefer another one";
-        Difference::claim(&first.top_level(), targets, message, "remove the claim mappings that are not needed")
+        Difference::for_claim(
+            &first.top_level_claim(),
+            targets,
+            message,
+            "remove the claim mappings that are not needed",
+        )
     })
 }
 
 /// The claims for which a node has rules of its own.
 fn special_claim(mapping: &Mapping<'_>) -> Option<Difference> {
     match mapping.claim.as_deref()? {
-        "email" if mapping.field != Some(Field::Property("email")) => {
+        "email" if mapping.field != Some(UserField::Property("email")) => {
             let message = "it is false, because email is not the user's own address";
-            Some(Difference::claim("email_verified", super::verdict::ALL_TOKENS, message, "map it from an attribute"))
+            Some(Difference::for_claim(
+                "email_verified",
+                super::verdict::ALL_TOKENS,
+                message,
+                "map it from an attribute",
+            ))
         }
         "username"
-            if mapping.field != Some(Field::Property("username")) && mapping.targets.contains(INTROSPECTION) =>
+            if mapping.field != Some(UserField::Property("username")) && mapping.targets.contains(INTROSPECTION) =>
         {
-            Some(Difference::claim("username", [INTROSPECTION], "the mapped value is not sent", CHECK_UNUSED))
+            Some(Difference::for_claim("username", [INTROSPECTION], "the mapped value is not sent", CHECK_UNUSED))
         }
         _ => None,
     }

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use symbolon_api::import::{ImportedPasskey, ImportedTotp, ImportedUser};
 use zeroize::Zeroizing;
 
-use super::Report;
+use super::Diagnostics;
 use super::model::{Config, Credential, Realm, User, is_placeholder, non_empty};
 
 #[derive(Default, Deserialize)]
@@ -33,7 +33,7 @@ struct CredentialData {
 }
 
 /// Adds the user's credentials to the record, and requires a link if that would weaken the account.
-pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &mut Report) {
+pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &mut Diagnostics) {
     let mut lost_factor = None;
     for credential in user.credentials.iter() {
         let problem = match credential.kind.as_deref().unwrap_or("password") {
@@ -42,7 +42,7 @@ pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &m
                 continue;
             }
             "password" | "password-history" => continue,
-            "otp" | "totp" | "hotp" => match totp(realm, credential) {
+            "otp" | "totp" | "hotp" => match convert_totp(realm, credential) {
                 Ok(_) if record.totp.is_some() => "only the first authenticator app is imported",
                 Ok(totp) => {
                     record.totp = Some(totp);
@@ -51,7 +51,7 @@ pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &m
                 Err(problem) => problem,
             },
             kind @ ("webauthn" | "webauthn-passwordless") => {
-                match passkey(realm, user, credential, kind == "webauthn") {
+                match convert_passkey(realm, user, credential, kind == "webauthn") {
                     Some(passkey) => {
                         record.passkeys.push(passkey);
                         continue;
@@ -62,7 +62,7 @@ pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &m
             "recovery-authn-codes" => "recovery codes are not imported",
             _ => "a credential of a Keycloak extension is not imported",
         };
-        report.note(&record.location, problem);
+        report.add_note(&record.location, problem);
         lost_factor = Some(problem);
     }
     if let Some(problem) = lost_factor.filter(|_| !has_second_factor(record)) {
@@ -80,13 +80,13 @@ pub fn require_link(record: &mut ImportedUser, reason: &str) {
 }
 
 /// The credential's secret and parameters, in the current format or the one from before Keycloak 8.
-fn parts(credential: &Credential) -> Option<(SecretData, CredentialData)> {
-    fn embedded<T: DeserializeOwned + Default>(json: Option<&str>) -> Option<T> {
+fn parse_credential(credential: &Credential) -> Option<(SecretData, CredentialData)> {
+    fn parse_embedded_json<T: DeserializeOwned + Default>(json: Option<&str>) -> Option<T> {
         json.map_or_else(|| Some(T::default()), |json| serde_json::from_str(json).ok())
     }
     if credential.secret_data.is_some() || credential.credential_data.is_some() {
-        let secret = embedded(credential.secret_data.as_ref().map(|json| json.as_str()))?;
-        return Some((secret, embedded(credential.credential_data.as_deref())?));
+        let secret = parse_embedded_json(credential.secret_data.as_ref().map(|json| json.as_str()))?;
+        return Some((secret, parse_embedded_json(credential.credential_data.as_deref())?));
     }
     let value = credential.hashed_salted_value.as_ref().or(credential.value.as_ref()).cloned();
     let data = CredentialData {
@@ -107,7 +107,7 @@ fn add_password(credential: &Credential, record: &mut ImportedUser) {
     match &credential.value {
         Some(password) if !is_placeholder(password) => record.password = Some(password.clone()),
         Some(_) => require_link(record, "the export has a placeholder instead of the password"),
-        None => match parts(credential).and_then(|(secret, data)| password_hash(secret, &data)) {
+        None => match parse_credential(credential).and_then(|(secret, data)| password_hash(secret, &data)) {
             Some(hash) => record.password_hash = Some(hash),
             None => require_link(record, "the password hash is incomplete, or its algorithm is not supported"),
         },
@@ -138,9 +138,9 @@ fn password_hash(secret: SecretData, data: &CredentialData) -> Option<Zeroizing<
     Some(Zeroizing::new(format!("${parameters}${salt}${}", *hash)))
 }
 
-fn totp(realm: &Realm, credential: &Credential) -> Result<ImportedTotp, &'static str> {
+fn convert_totp(realm: &Realm, credential: &Credential) -> Result<ImportedTotp, &'static str> {
     const INCOMPLETE: &str = "an authenticator app is incomplete in the export, and is not imported";
-    let (secret, data) = parts(credential).ok_or(INCOMPLETE)?;
+    let (secret, data) = parse_credential(credential).ok_or(INCOMPLETE)?;
     if data.sub_type.as_deref().is_some_and(|kind| kind != "totp") {
         return Err("counter-based one-time passwords (HOTP) are not supported");
     }
@@ -162,8 +162,13 @@ fn totp(realm: &Realm, credential: &Credential) -> Result<ImportedTotp, &'static
     })
 }
 
-fn passkey(realm: &Realm, user: &User, credential: &Credential, second_factor: bool) -> Option<ImportedPasskey> {
-    let (_, data) = parts(credential)?;
+fn convert_passkey(
+    realm: &Realm,
+    user: &User,
+    credential: &Credential,
+    second_factor: bool,
+) -> Option<ImportedPasskey> {
+    let (_, data) = parse_credential(credential)?;
     let rp_id =
         if second_factor { &realm.web_authn_policy_rp_id } else { &realm.web_authn_policy_passwordless_rp_id };
     Some(ImportedPasskey {

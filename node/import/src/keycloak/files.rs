@@ -6,8 +6,8 @@ use serde_json::Value;
 use serde_json::error::Category;
 use symbolon_api::import::Note;
 
-use super::model::{List, Realm, TOO_MANY, User};
-use crate::{File, MAX_BYTES, MAX_ERRORS, MAX_USERS, note, sniff, text};
+use super::model::{BoundedList, Realm, TOO_MANY, User};
+use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, note_at, sniff, text};
 
 /// The realm that contains Keycloak's own administrators.
 pub const MASTER: &str = "master";
@@ -20,7 +20,7 @@ const TYPED_KEY_ENDINGS: [&str; 13] = [
     "enabled", "Enabled", "Allowed", "Required", "Verified", "Only", "publicClient", "temporary", "verifyEmail",
     "Lifespan", "Iterations", "Digits", "Period",
 ];
-const EXPORT: &str = "export the realm with `kc.sh export --realm NAME --dir DIRECTORY`";
+const EXPORT_HINT: &str = "export the realm with `kc.sh export --realm NAME --dir DIRECTORY`";
 
 /// One realm, with the users from all of its files.
 pub struct Export<'a> {
@@ -52,11 +52,11 @@ impl Export<'_> {
     }
 }
 
-pub fn load<'a>(files: &'a [File], wanted: Option<&str>) -> Result<Export<'a>, Vec<Note>> {
+pub fn load<'a>(files: &'a [InputFile], wanted: Option<&str>) -> Result<Export<'a>, Vec<Note>> {
     let first = files.first().map_or("", |file| file.name.as_str());
     if files.iter().map(|file| file.bytes.len()).sum::<usize>() > MAX_BYTES {
         let message = format!("the files are larger than {} MiB: export only one realm", MAX_BYTES >> 20);
-        return Err(vec![note(first, message)]);
+        return Err(vec![note_at(first, message)]);
     }
     let (mut documents, mut errors) = (Vec::new(), Vec::new());
     for file in files.iter().filter(|file| !is_hidden(file)) {
@@ -72,28 +72,29 @@ pub fn load<'a>(files: &'a [File], wanted: Option<&str>) -> Result<Export<'a>, V
         return Err(errors);
     }
     let mut names: BTreeSet<String> = documents.iter().filter_map(|(_, realm)| realm.realm.clone()).collect();
-    let name = choose(&names, wanted).map_err(|message| vec![note(first, message)])?;
+    let name = choose_realm(&names, wanted).map_err(|message| vec![note_at(first, message)])?;
     names.remove(&name);
     documents.retain(|(_, realm)| realm.realm.as_ref() == Some(&name));
-    combine(name, documents, names).map_err(|error| vec![error])
+    combine_documents(name, documents, names).map_err(|error| vec![error])
 }
 
 /// Whether a file manager may have added the file to the directory, as with `.DS_Store`.
-fn is_hidden(file: &File) -> bool {
+fn is_hidden(file: &InputFile) -> bool {
     let name = file.name.rsplit(['/', '\\']).next().unwrap_or_default();
     (name.starts_with('.') || sniff::is_system_file(name)) && !file.bytes.starts_with(b"{")
 }
 
-fn parse(file: &File) -> Result<Vec<Realm>, Note> {
-    let wrong = |what: &str| note(&file.name, format!("this is {what}, not a Keycloak realm export: {EXPORT}"));
-    if let Some(problem) = sniff::archive(&file.bytes) {
-        return Err(note(&file.name, problem));
+fn parse(file: &InputFile) -> Result<Vec<Realm>, Note> {
+    let wrong =
+        |what: &str| note_at(&file.name, format!("this is {what}, not a Keycloak realm export: {EXPORT_HINT}"));
+    if let Some(problem) = sniff::archive_error(&file.bytes) {
+        return Err(note_at(&file.name, problem));
     }
     let text = text::decode(file)?;
     let realms = match text.trim_start().as_bytes().first() {
         Some(b'{') => serde_json::from_str(&text).map(|realm| vec![realm]),
-        Some(b'[') => serde_json::from_str(&text).map(|realms: List<Realm>| realms.0),
-        _ => return Err(wrong(describe(&text))),
+        Some(b'[') => serde_json::from_str(&text).map(|realms: BoundedList<Realm>| realms.0),
+        _ => return Err(wrong(describe_content(&text))),
     };
     let realms = realms.or_else(|error| parse_leniently(file, &text, &error))?;
     match realms.iter().find(|realm| realm.realm.as_deref().is_none_or(str::is_empty)) {
@@ -105,7 +106,7 @@ fn parse(file: &File) -> Result<Vec<Realm>, Note> {
 
 /// Keycloak uses the last value of a repeated key, and accepts booleans and numbers in quotes. Only a file that needs
 /// this is loaded as a JSON tree, which takes more memory.
-fn parse_leniently(file: &File, text: &str, error: &serde_json::Error) -> Result<Vec<Realm>, Note> {
+fn parse_leniently(file: &InputFile, text: &str, error: &serde_json::Error) -> Result<Vec<Realm>, Note> {
     let cause = error.to_string();
     if !error.is_data() || cause.starts_with(TOO_MANY) {
         return Err(json_error(file, error));
@@ -113,7 +114,7 @@ fn parse_leniently(file: &File, text: &str, error: &serde_json::Error) -> Result
     let mut tree: Value = serde_json::from_str(text).map_err(|error| json_error(file, &error))?;
     unquote("", &mut tree);
     let tree = if tree.is_array() { tree } else { Value::Array(vec![tree]) };
-    let List::<Realm>(mut realms) = serde_json::from_value(tree).map_err(|_| json_error(file, error))?;
+    let BoundedList::<Realm>(mut realms) = serde_json::from_value(tree).map_err(|_| json_error(file, error))?;
     realms.iter_mut().for_each(|realm| realm.repeats_key = cause.starts_with(REPEATED_KEY));
     Ok(realms)
 }
@@ -133,7 +134,7 @@ fn unquote(key: &str, value: &mut Value) {
     }
 }
 
-fn describe(text: &str) -> &'static str {
+fn describe_content(text: &str) -> &'static str {
     let line = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'));
     match line {
         None => "an empty file",
@@ -147,29 +148,29 @@ fn describe(text: &str) -> &'static str {
 }
 
 /// The parser's own message is not used, because it can quote a secret.
-fn json_error(file: &File, error: &serde_json::Error) -> Note {
+fn json_error(file: &InputFile, error: &serde_json::Error) -> Note {
     let location = format!("{}, line {}, column {}", file.name, error.line(), error.column());
     let message = match error.classify() {
         Category::Data if error.to_string().starts_with(TOO_MANY) => too_many(),
         Category::Data if error.to_string().starts_with(REPEATED_KEY) => {
             "this key is repeated: remove one".to_owned()
         }
-        Category::Data => format!("this value is not valid in a Keycloak realm export: {EXPORT}"),
+        Category::Data => format!("this value is not valid in a Keycloak realm export: {EXPORT_HINT}"),
         Category::Eof => "the file is incomplete: export or copy it again".to_owned(),
         Category::Syntax | Category::Io => "the file is not valid JSON: correct it, or export it again".to_owned(),
     };
-    note(location, message)
+    note_at(location, message)
 }
 
 fn too_many() -> String {
     format!("an import is limited to {MAX_USERS} users, and to as many entries in any other list")
 }
 
-fn choose(names: &BTreeSet<String>, wanted: Option<&str>) -> Result<String, String> {
+fn choose_realm(names: &BTreeSet<String>, wanted: Option<&str>) -> Result<String, String> {
     let all = Vec::from_iter(names.iter().map(String::as_str));
     let ordinary = Vec::from_iter(all.iter().copied().filter(|name| *name != MASTER));
     match (wanted, all.as_slice(), ordinary.as_slice()) {
-        (_, [], _) => Err(format!("the files contain no realm: {EXPORT}")),
+        (_, [], _) => Err(format!("the files contain no realm: {EXPORT_HINT}")),
         (Some(name), ..) if names.contains(name) => Ok(name.to_owned()),
         (Some(name), ..) => Err(format!("there is no realm {name:?}: set --realm to one of: {}", all.join(", "))),
         (None, [name], _) | (None, _, [name]) => Ok((*name).to_owned()),
@@ -177,38 +178,42 @@ fn choose(names: &BTreeSet<String>, wanted: Option<&str>) -> Result<String, Stri
     }
 }
 
-fn combine(name: String, documents: Vec<(&str, Realm)>, others: BTreeSet<String>) -> Result<Export<'_>, Note> {
+fn combine_documents(
+    name: String,
+    documents: Vec<(&str, Realm)>,
+    others: BTreeSet<String>,
+) -> Result<Export<'_>, Note> {
     let (mut main, mut users, mut count) = (None, Vec::new(), 0);
     let is_only_file = documents.len() == 1;
     for (file, mut realm) in documents {
         let stands_alone = is_only_file && realm.listed_clients.is_some();
         realm.clients = realm.listed_clients.take().unwrap_or_default();
         let mut list = std::mem::take(&mut realm.users.0);
-        list.extend(std::mem::take(&mut realm.federated_users.0).into_iter().map(federated));
+        list.extend(std::mem::take(&mut realm.federated_users.0).into_iter().map(complete_federated_user));
         count += list.len();
         if count > MAX_USERS {
-            return Err(note(file, too_many()));
+            return Err(note_at(file, too_many()));
         }
         users.push((file, list));
         let is_main = stands_alone || realm.id.is_some() || realm.enabled.is_some() || realm.roles.is_some();
         if (is_main || !realm.clients.is_empty() || !realm.groups.is_empty())
             && let Some((other, _)) = main.replace((file, realm))
         {
-            return Err(note(file, format!("{other} also contains the realm {name:?}: import only one export")));
+            return Err(note_at(file, format!("{other} also contains the realm {name:?}: import only one export")));
         }
     }
     let Some((file, realm)) = main else {
         let message = format!("this file has only users: also pass {name}-realm.json, or the whole directory");
-        return Err(note(users.first().map_or("", |(file, _)| file), message));
+        return Err(note_at(users.first().map_or("", |(file, _)| file), message));
     };
     Ok(Export { name, file, realm, users, others: others.into_iter().collect() })
 }
 
 /// Completes a user who exists only in an external store, and whose ID is `f:PROVIDER:USERNAME`.
-fn federated(mut user: User) -> User {
+fn complete_federated_user(mut user: User) -> User {
     let external = user.id.as_deref().and_then(|id| id.splitn(3, ':').nth(2));
     user.username = user.username.or(external.map(str::to_owned));
     user.federation_link.get_or_insert_default();
-    user.enabled.get_or_insert(!user.attributes.all("ENABLED").iter().any(|value| value == "false"));
+    user.enabled.get_or_insert(!user.attributes.all_values("ENABLED").iter().any(|value| value == "false"));
     user
 }

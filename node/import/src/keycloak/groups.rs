@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use serde_json::{Map, json};
 use symbolon_api::import::ImportedGroup;
 
-use super::attributes::{Field, limited};
+use super::attributes::{UserField, apply_limits};
 use super::clients::is_imported;
 use super::files::Export;
 use super::model::{Client, Group, User, non_empty};
-use super::roles::{RoleId, RoleSet, ids};
-use super::scopes::Scopes;
-use super::{Context, Report};
+use super::roles::{RoleId, RoleSet, role_ids};
+use super::scopes::RealmScopes;
+use super::{Diagnostics, RealmContext};
 
 /// A group's place in the tree.
-pub struct TreeNode<'a> {
+pub struct GroupNode<'a> {
     pub group: &'a Group,
     /// The imported name.
     pub name: String,
@@ -22,29 +22,29 @@ pub struct TreeNode<'a> {
     parent: Option<usize>,
 }
 
-impl<'a> TreeNode<'a> {
+impl<'a> GroupNode<'a> {
     pub fn roles(&self) -> impl Iterator<Item = RoleId<'a>> + use<'a> {
-        ids(&self.group.realm_roles, &self.group.client_roles)
+        role_ids(&self.group.realm_roles, &self.group.client_roles)
     }
 
-    pub fn values(&self, field: Field<'_>) -> Vec<String> {
+    pub fn field_values(&self, field: UserField<'_>) -> Vec<String> {
         match field {
-            Field::Attribute(name) => self.group.attributes.all(name),
-            Field::Property(_) => Vec::new(),
+            UserField::Attribute(name) => self.group.attributes.all_values(name),
+            UserField::Property(_) => Vec::new(),
         }
     }
 }
 
 #[derive(Default)]
-pub struct Groups<'a> {
-    pub nodes: Vec<TreeNode<'a>>,
+pub struct GroupTree<'a> {
+    pub nodes: Vec<GroupNode<'a>>,
     by_path: BTreeMap<String, usize>,
 }
 
-impl<'a> Groups<'a> {
-    pub fn new(export: &'a Export<'_>, scopes: &Scopes<'_>, report: &mut Report) -> Self {
-        let mut groups = Groups::default();
-        flatten(&export.realm.groups, None, "", &mut groups.nodes);
+impl<'a> GroupTree<'a> {
+    pub fn new(export: &'a Export<'_>, scopes: &RealmScopes<'_>, report: &mut Diagnostics) -> Self {
+        let mut groups = GroupTree::default();
+        flatten_groups(&export.realm.groups, None, "", &mut groups.nodes);
         let mut uses = BTreeMap::<String, usize>::new();
         for node in &groups.nodes {
             *uses.entry(node.name.to_lowercase()).or_default() += 1;
@@ -53,11 +53,11 @@ impl<'a> Groups<'a> {
         for (index, node) in groups.nodes.iter_mut().enumerate() {
             let location = format!("{}, group {}", export.file, node.path);
             if groups.by_path.insert(node.path.clone(), index).is_some() {
-                report.error(&location, "two groups have this path: rename one in Keycloak");
+                report.add_error(&location, "two groups have this path: rename one in Keycloak");
             }
             let is_ambiguous = node.parent.is_some() && uses.get(&node.name.to_lowercase()) != Some(&1);
             if is_ambiguous && !uses_paths {
-                report.note(&location, "another group has the same name, so this subgroup is named by its path");
+                report.add_note(&location, "another group has the same name, so this subgroup is named by its path");
             }
             if uses_paths || is_ambiguous {
                 node.name.clone_from(&node.path);
@@ -67,7 +67,7 @@ impl<'a> Groups<'a> {
     }
 
     /// The group with this path and its ancestors, or nothing. The leading slash is optional.
-    pub fn lineage(&self, path: &str) -> Vec<&TreeNode<'a>> {
+    pub fn group_with_ancestors(&self, path: &str) -> Vec<&GroupNode<'a>> {
         let unescaped = || format!("/{}", path.strip_prefix('/').unwrap_or(path).replace("~/", "/"));
         let index = self.by_path.get(path).or_else(|| self.by_path.get(&unescaped()));
         let first = index.and_then(|index| self.nodes.get(*index));
@@ -75,21 +75,21 @@ impl<'a> Groups<'a> {
     }
 
     /// The groups that list the user as a member.
-    pub fn direct(&self, user: &User) -> Vec<&TreeNode<'a>> {
-        user.groups.iter().filter_map(|path| self.lineage(path).first().copied()).collect()
+    pub fn direct_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
+        user.groups.iter().filter_map(|path| self.group_with_ancestors(path).first().copied()).collect()
     }
 
     /// The user's groups, each followed by its ancestors.
-    pub fn effective(&self, user: &User) -> Vec<&TreeNode<'a>> {
-        user.groups.iter().flat_map(|path| self.lineage(path)).collect()
+    pub fn effective_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
+        user.groups.iter().flat_map(|path| self.group_with_ancestors(path)).collect()
     }
 }
 
 /// Whether most apps receive full paths in `groups`. This decides the groups' names, by which a later import finds
 /// them again.
-fn prefers_paths(export: &Export<'_>, scopes: &Scopes<'_>) -> bool {
+fn prefers_paths(export: &Export<'_>, scopes: &RealmScopes<'_>) -> bool {
     let form = |client: &Client| {
-        let mappers = super::legacy::mappers(&export.realm, scopes, client);
+        let mappers = super::legacy::effective_mappers(&export.realm, scopes, client);
         mappers.into_iter().rfind(|mapper| mapper.sends_groups()).map(|mapper| mapper.config.is_on("full.path"))
     };
     let clients = export.realm.clients.iter().filter(|client| is_imported(export, client));
@@ -97,36 +97,41 @@ fn prefers_paths(export: &Export<'_>, scopes: &Scopes<'_>) -> bool {
 }
 
 /// The JSON parser limits the depth of the recursion.
-fn flatten<'a>(groups: &'a [Group], parent: Option<usize>, prefix: &str, all: &mut Vec<TreeNode<'a>>) {
+fn flatten_groups<'a>(groups: &'a [Group], parent: Option<usize>, prefix: &str, all: &mut Vec<GroupNode<'a>>) {
     for group in groups {
         let path = format!("{prefix}/{}", group.name);
-        all.push(TreeNode { group, name: group.name.clone(), path: path.clone(), parent });
-        flatten(&group.sub_groups, Some(all.len() - 1), &path, all);
+        all.push(GroupNode { group, name: group.name.clone(), path: path.clone(), parent });
+        flatten_groups(&group.sub_groups, Some(all.len() - 1), &path, all);
     }
 }
 
-impl<'a> Context<'a> {
+impl<'a> RealmContext<'a> {
     /// The roles of a user and of their groups.
     pub fn effective_roles(&self, user: &'a User) -> RoleSet<'a> {
-        self.roles.expand(user.roles().chain(self.groups.effective(user).into_iter().flat_map(TreeNode::roles)))
+        self.roles.expand_composites(
+            user.roles().chain(self.groups.effective_groups(user).into_iter().flat_map(GroupNode::roles)),
+        )
     }
 
-    pub fn group(&self, node: &TreeNode<'a>, report: &mut Report) -> ImportedGroup {
+    pub fn convert_group(&self, node: &GroupNode<'a>, report: &mut Diagnostics) -> ImportedGroup {
         let (group, location) = (node.group, format!("{}, group {}", self.export.file, node.path));
         if !group.sub_groups.is_empty() {
-            report.note(&location, "members of its subgroups also join this group, but their claims do not list it");
+            report.add_note(
+                &location,
+                "members of its subgroups also join this group, but their claims do not list it",
+            );
         }
-        if group.attributes.names().any(|name| !self.mappings.stored.contains(&Field::Attribute(name))) {
-            report.note(&location, "group attributes that no mapper sends to an app are not imported");
+        if group.attributes.names().any(|name| !self.mappings.stored.contains(&UserField::Attribute(name))) {
+            report.add_note(&location, "group attributes that no mapper sends to an app are not imported");
         }
         let mut profile = Map::new();
         if let Some(description) = non_empty(group.description.as_ref()) {
             profile.insert("description".into(), description.replace(char::is_control, " ").into());
         }
-        let mut attributes = self.mapped_attributes(|field| node.values(field));
-        attributes.extend(self.roles.attributes(&self.roles.expand(node.roles())));
+        let mut attributes = self.mapped_attributes(|field| node.field_values(field));
+        attributes.extend(self.roles.role_attributes(&self.roles.expand_composites(node.roles())));
         attributes.extend([("name".into(), vec![group.name.clone()]), ("path".into(), vec![node.path.clone()])]);
-        profile.extend(limited(attributes, &location, report).map(|all| ("attributes".into(), json!(all))));
+        profile.extend(apply_limits(attributes, &location, report).map(|all| ("attributes".into(), json!(all))));
         ImportedGroup { location, name: node.name.clone(), profile }
     }
 }

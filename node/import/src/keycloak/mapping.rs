@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use super::attributes::{Field, MAX_VALUE_BYTES, is_storable};
+use super::attributes::{MAX_VALUE_BYTES, UserField, is_storable};
 use super::roles::RoleId;
-use super::verdict::{ANY_CLAIM, Difference, Tokens};
+use super::verdict::{ANY_CLAIM, Difference, TokenTargets};
 use crate::representable::TOKEN_CLAIMS;
 
 /// Stands for the client of a role, in a claim name or a prefix.
@@ -22,7 +22,7 @@ const MAX_NAME_BYTES: usize = 128;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Origin {
+pub enum MappingSource {
     Property,
     Attribute,
     #[default]
@@ -36,7 +36,7 @@ pub enum Origin {
 
 #[derive(Clone, Default, PartialEq, Serialize)]
 pub struct Mapping<'a> {
-    pub source: Origin,
+    pub source: MappingSource,
     pub claim: Option<String>,
     pub from: Option<String>,
     pub value: Option<String>,
@@ -48,44 +48,47 @@ pub struct Mapping<'a> {
     #[serde(rename = "type")]
     pub json_type: Option<&'static str>,
     pub scope: Option<String>,
-    pub targets: Tokens,
+    pub targets: TokenTargets,
     /// What the Keycloak mapper reads.
     #[serde(skip)]
-    pub field: Option<Field<'a>>,
+    pub field: Option<UserField<'a>>,
     /// Whether it applies regardless of the request and the user's roles.
     #[serde(skip)]
     pub is_unconditional: bool,
 }
 
 /// The levels of a claim name. A dot separates them, unless it is escaped.
-pub fn levels(claim: &str) -> Vec<String> {
+pub fn split_claim_path(claim: &str) -> Vec<String> {
     claim.replace("\\.", "\0").split('.').map(|level| level.replace('\0', ".")).collect()
 }
 
 impl Mapping<'_> {
-    pub fn path(&self) -> Vec<String> {
-        let is_audience = matches!(self.source, Origin::Audience | Origin::RoleAudience);
-        levels(self.claim.as_deref().unwrap_or(if is_audience { "aud" } else { ANY_CLAIM }))
+    pub fn claim_path(&self) -> Vec<String> {
+        let is_audience = matches!(self.source, MappingSource::Audience | MappingSource::RoleAudience);
+        split_claim_path(self.claim.as_deref().unwrap_or(if is_audience { "aud" } else { ANY_CLAIM }))
     }
 
-    pub fn top_level(&self) -> String {
-        let first = self.path().into_iter().next();
+    pub fn top_level_claim(&self) -> String {
+        let first = self.claim_path().into_iter().next();
         first.filter(|name| !name.contains(CLIENT_PLACEHOLDER)).unwrap_or_else(|| ANY_CLAIM.to_owned())
     }
 
-    pub fn differs(&self, message: &str, remedy: &str) -> Difference {
-        Difference::claim(&self.top_level(), self.targets.clone(), message, remedy)
+    pub fn to_difference(&self, message: &str, remedy: &str) -> Difference {
+        Difference::for_claim(&self.top_level_claim(), self.targets.clone(), message, remedy)
     }
 
     pub fn is_list(&self) -> bool {
-        self.multivalued.unwrap_or(matches!(self.source, Origin::Groups | Origin::RealmRoles | Origin::ClientRoles))
+        self.multivalued.unwrap_or(matches!(
+            self.source,
+            MappingSource::Groups | MappingSource::RealmRoles | MappingSource::ClientRoles
+        ))
     }
 
     /// Whether this role contributes to the claim.
     pub fn reads_role(&self, (client, _): RoleId<'_>) -> bool {
         match self.source {
-            Origin::RealmRoles => client.is_none(),
-            Origin::ClientRoles | Origin::RoleAudience => {
+            MappingSource::RealmRoles => client.is_none(),
+            MappingSource::ClientRoles | MappingSource::RoleAudience => {
                 client.is_some() && (self.from.is_none() || self.from.as_deref() == client)
             }
             _ => false,
@@ -94,7 +97,7 @@ impl Mapping<'_> {
 
     /// Why a node would refuse the mapping, and with it the whole import.
     pub fn validation_error(&self) -> Option<&'static str> {
-        let (path, top) = (self.path(), self.top_level());
+        let (path, top) = (self.claim_path(), self.top_level_claim());
         let texts = [
             (&self.claim, MAX_CLAIM_BYTES),
             (&self.from, MAX_NAME_BYTES),
@@ -111,7 +114,7 @@ impl Mapping<'_> {
             Some("Symbolon reserves this claim")
         } else if path.len() > MAX_LEVELS
             || path.iter().any(String::is_empty)
-            || has_placeholder && self.source != Origin::ClientRoles
+            || has_placeholder && self.source != MappingSource::ClientRoles
         {
             Some("its claim name is not valid")
         } else if texts.iter().any(|(text, max)| text.as_ref().is_some_and(|text| !is_storable(text, *max))) {

@@ -31,13 +31,13 @@ use symbolon_api::import::{ImportOptions, Note, Records};
 use self::files::Export;
 use self::model::{NamedEntry, non_empty};
 pub use self::rename::rename_client_references;
-pub use self::repair::{Edit, Record, Repair};
-pub use self::verdict::{Comparison, Difference, Outcome, Verdict};
-use crate::{File, MAX_ERRORS, Parsed, Source, note};
+pub use self::repair::{RealmRepair, RecordIndex, RepairEdit};
+pub use self::verdict::{AppComparison, ComparisonOutcome, Difference, RealmComparison};
+use crate::{InputFile, MAX_ERRORS, ParseResult, ParsedExport, note_at};
 
 /// How a realm is translated.
 #[derive(Default)]
-pub struct Options {
+pub struct RealmOptions {
     /// The realm, if the files contain several.
     pub realm: Option<String>,
     /// Whether client secrets that a node would refuse are imported as hashes.
@@ -53,50 +53,61 @@ pub struct Options {
 }
 
 /// Reads the only realm in the files. The master realm is ignored if there is another one.
-pub fn read(files: &[File]) -> Parsed {
+pub fn read(files: &[InputFile]) -> ParseResult {
     read_realm(files, None)
 }
 
 /// Reads the named realm, or without a name, the same one as [`read`].
-pub fn read_realm(files: &[File], realm: Option<&str>) -> Parsed {
-    translate(files, &Options { realm: realm.map(str::to_owned), ..Options::default() }).map(|(source, _)| source)
+pub fn read_realm(files: &[InputFile], realm: Option<&str>) -> ParseResult {
+    translate_realm(files, &RealmOptions { realm: realm.map(str::to_owned), ..RealmOptions::default() })
+        .map(|(source, _)| source)
 }
 
 /// Reads a realm, and predicts what changes for its apps. The notes repeat each app's differences.
 ///
 /// # Errors
 /// At most [`MAX_ERRORS`] errors in the files.
-pub fn translate(files: &[File], options: &Options) -> Result<(Source, Comparison), Vec<Note>> {
-    convert(files::load(files, options.realm.as_deref())?, options)
+pub fn translate_realm(
+    files: &[InputFile],
+    options: &RealmOptions,
+) -> Result<(ParsedExport, RealmComparison), Vec<Note>> {
+    convert_export(files::load(files, options.realm.as_deref())?, options)
 }
 
 /// Prepares the repair of a cluster that imported these files without claim mappings. Also returns the realm's name.
 ///
 /// # Errors
 /// At most [`MAX_ERRORS`] errors in the files.
-pub fn repair(files: &[File], options: &Options) -> Result<(String, Repair, Comparison), Vec<Note>> {
+pub fn prepare_repair(
+    files: &[InputFile],
+    options: &RealmOptions,
+) -> Result<(String, RealmRepair, RealmComparison), Vec<Note>> {
     let export = files::load(files, options.realm.as_deref())?;
-    let (name, legacy) = (export.url_name(), legacy::Legacy::new(&export));
-    let (source, comparison) = convert(export, options)?;
-    Ok((name, Repair::new(legacy, source.records, &options.import.map_apps), comparison))
+    let (name, legacy) = (export.url_name(), legacy::LegacyImport::new(&export));
+    let (source, comparison) = convert_export(export, options)?;
+    Ok((name, RealmRepair::new(legacy, source.records, &options.import.map_apps), comparison))
 }
 
-fn convert(mut export: Export<'_>, options: &Options) -> Result<(Source, Comparison), Vec<Note>> {
-    let mut report = Report::default();
+fn convert_export(
+    mut export: Export<'_>,
+    options: &RealmOptions,
+) -> Result<(ParsedExport, RealmComparison), Vec<Note>> {
+    let mut report = Diagnostics::default();
     report_settings(&export, &mut report);
-    defaults::complete(&mut export);
+    defaults::apply_defaults(&mut export);
     let (export, flow) = (&export, &flows::browser_flow(&export.realm));
-    let (scopes, roles) = (&scopes::Scopes::new(&export.realm), &roles::RoleGraph::new(export));
-    let groups = &groups::Groups::new(export, scopes, &mut report);
-    let mappings = &mappers::Mappings::new(export, scopes, roles, groups);
+    let (scopes, roles) = (&scopes::RealmScopes::new(&export.realm), &roles::RoleGraph::new(export));
+    let groups = &groups::GroupTree::new(export, scopes, &mut report);
+    let mappings = &mappers::RealmMappings::new(export, scopes, roles, groups);
     let (role_sets, restricted_apps) = Default::default();
-    let mut context = Context { export, options, flow, scopes, mappings, roles, groups, role_sets, restricted_apps };
+    let mut context =
+        RealmContext { export, options, flow, scopes, mappings, roles, groups, role_sets, restricted_apps };
     for user in export.all_users().filter(|user| user.service_account_client_id.is_none()) {
         context.role_sets.insert(context.effective_roles(user));
     }
-    context.restricted_apps = clients::restricted(&context);
-    let groups = groups.nodes.iter().map(|group| context.group(group, &mut report)).collect();
-    let users = context.users(&mut report);
+    context.restricted_apps = clients::restricted_app_ids(&context);
+    let groups = groups.nodes.iter().map(|group| context.convert_group(group, &mut report)).collect();
+    let users = context.convert_users(&mut report);
     let (apps, scopes, verdicts) = clients::convert(&context, &mut report);
     if !report.errors.is_empty() {
         return Err(report.errors);
@@ -104,22 +115,22 @@ fn convert(mut export: Export<'_>, options: &Options) -> Result<(Source, Compari
     if users.iter().flat_map(|user| &user.passkeys).any(|passkey| passkey.rp_id.is_none()) {
         let message =
             "passkeys work only if the issuer URL has Keycloak's host name, which the export does not contain";
-        report.note(&format!("{}, passkeys", export.file), message);
+        report.add_note(&format!("{}, passkeys", export.file), message);
     }
     let records = Records { scopes, groups, apps, users };
-    let source = Source { records, notes: report.notes, realm: Some(export.url_name()) };
-    Ok((source, Comparison { verdicts, common_differences: verdict::common() }))
+    let source = ParsedExport { records, notes: report.notes, realm: Some(export.url_name()) };
+    Ok((source, RealmComparison { verdicts, common_differences: verdict::server_differences() }))
 }
 
-/// What users and clients have in common.
-struct Context<'a> {
+/// The realm data that the conversions of users and of clients share.
+struct RealmContext<'a> {
     export: &'a Export<'a>,
     flow: &'a flows::BrowserFlow,
-    scopes: &'a scopes::Scopes<'a>,
-    mappings: &'a mappers::Mappings<'a>,
+    scopes: &'a scopes::RealmScopes<'a>,
+    mappings: &'a mappers::RealmMappings<'a>,
     roles: &'a roles::RoleGraph<'a>,
-    groups: &'a groups::Groups<'a>,
-    options: &'a Options,
+    groups: &'a groups::GroupTree<'a>,
+    options: &'a RealmOptions,
     /// The distinct sets of roles that users have.
     role_sets: BTreeSet<roles::RoleSet<'a>>,
     /// The apps that do not admit every user who has signed in.
@@ -128,38 +139,38 @@ struct Context<'a> {
 
 /// The notes and errors of one import.
 #[derive(Default)]
-struct Report {
+struct Diagnostics {
     notes: Vec<Note>,
     errors: Vec<Note>,
     facts: comparison::RealmFacts,
 }
 
-impl Report {
-    fn note(&mut self, location: &str, message: impl Into<String>) {
-        self.notes.push(note(location, message));
+impl Diagnostics {
+    fn add_note(&mut self, location: &str, message: impl Into<String>) {
+        self.notes.push(note_at(location, message));
     }
 
-    fn error(&mut self, location: &str, message: impl Into<String>) {
+    fn add_error(&mut self, location: &str, message: impl Into<String>) {
         if self.errors.len() < MAX_ERRORS {
-            self.errors.push(note(location, message));
+            self.errors.push(note_at(location, message));
         }
     }
 }
 
 /// Reports the realm's settings that are not imported.
-fn report_settings(export: &Export<'_>, report: &mut Report) {
+fn report_settings(export: &Export<'_>, report: &mut Diagnostics) {
     let (realm, file) = (&export.realm, export.file);
     for name in &export.others {
-        report.note(&format!("realm {name}"), "this realm is not imported: select it with --realm");
+        report.add_note(&format!("realm {name}"), "this realm is not imported: select it with --realm");
     }
     if export.url_name() != export.name {
         let name = export.url_name();
-        report.note(file, format!("the realm's name in URLs is now {name}: update the issuer URL in each app"));
+        report.add_note(file, format!("the realm's name in URLs is now {name}: update the issuer URL in each app"));
     }
     if let Some(url) = realm.attributes.get("frontendUrl") {
         let message = "this URL is part of the realm's issuer: unless it is the cluster's issuer URL, set it with \
                        `symbolon settings set keycloak base_url=URL`";
-        report.note(&format!("{file}, frontend URL {url}"), message);
+        report.add_note(&format!("{file}, frontend URL {url}"), message);
     }
     let settings = [
         (
@@ -180,7 +191,7 @@ fn report_settings(export: &Export<'_>, report: &mut Report) {
         (!realm.default_groups.is_empty(), "default groups for new users are not imported: set them on invitations"),
     ];
     for (_, message) in settings.into_iter().filter(|(applies, _)| *applies) {
-        report.note(file, message);
+        report.add_note(file, message);
     }
     let stores = realm.components.as_ref().and_then(|all| all.get("org.keycloak.storage.UserStorageProvider"));
     let lists: [(&str, &[NamedEntry], &str); 5] = [
@@ -197,7 +208,7 @@ fn report_settings(export: &Export<'_>, report: &mut Report) {
     for (kind, entries, remedy) in lists {
         for entry in entries.iter().filter(|entry| entry.enabled != Some(Value::Bool(false))) {
             let name = entry.alias.as_deref().or(entry.name.as_deref()).unwrap_or_default();
-            report.note(&format!("{file}, {kind} {name}"), format!("the {kind} is not imported: {remedy}"));
+            report.add_note(&format!("{file}, {kind} {name}"), format!("the {kind} is not imported: {remedy}"));
         }
     }
 }

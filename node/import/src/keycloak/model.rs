@@ -15,7 +15,7 @@ use crate::MAX_USERS;
 /// The start of the parser's error for a list with more than [`MAX_USERS`] entries.
 pub const TOO_MANY: &str = "too many entries";
 
-pub const OPENID: &str = "openid-connect";
+pub const OIDC_PROTOCOL: &str = "openid-connect";
 
 /// A realm file, or one of its users files.
 #[derive(Default, Deserialize)]
@@ -24,31 +24,31 @@ pub struct Realm {
     pub realm: Option<String>,
     pub id: Option<String>,
     pub enabled: Option<bool>,
-    pub users: List<User>,
-    pub federated_users: List<User>,
-    pub groups: List<Group>,
+    pub users: BoundedList<User>,
+    pub federated_users: BoundedList<User>,
+    pub groups: BoundedList<Group>,
     pub roles: Option<Roles>,
     /// Moved to `clients` when the files are combined. Even an empty list shows that this is not a users file.
     #[serde(rename = "clients")]
-    pub listed_clients: Option<List<Client>>,
+    pub listed_clients: Option<BoundedList<Client>>,
     #[serde(skip)]
-    pub clients: List<Client>,
+    pub clients: BoundedList<Client>,
     /// Clients in Keycloak's first format, which it still reads.
-    pub applications: List<Client>,
-    pub oauth_clients: List<NamedEntry>,
-    pub client_scopes: Option<List<ClientScope>>,
+    pub applications: BoundedList<Client>,
+    pub oauth_clients: BoundedList<NamedEntry>,
+    pub client_scopes: Option<BoundedList<ClientScope>>,
     /// Client scopes before Keycloak 4.
-    pub client_templates: List<ClientScope>,
+    pub client_templates: BoundedList<ClientScope>,
     pub default_role: Option<Role>,
-    pub default_roles: List<String>,
-    pub default_default_client_scopes: List<String>,
-    pub default_optional_client_scopes: List<String>,
-    pub scope_mappings: List<ScopeMapping>,
+    pub default_roles: BoundedList<String>,
+    pub default_default_client_scopes: BoundedList<String>,
+    pub default_optional_client_scopes: BoundedList<String>,
+    pub scope_mappings: BoundedList<ScopeMapping>,
     #[serde(alias = "applicationScopeMappings")]
-    pub client_scope_mappings: Option<BTreeMap<String, List<ScopeMapping>>>,
-    pub default_groups: List<String>,
+    pub client_scope_mappings: Option<BTreeMap<String, BoundedList<ScopeMapping>>>,
+    pub default_groups: BoundedList<String>,
     pub browser_flow: Option<String>,
-    pub authentication_flows: List<Flow>,
+    pub authentication_flows: BoundedList<Flow>,
     pub default_signature_algorithm: Option<String>,
     pub access_token_lifespan: Option<i64>,
     pub verify_email: Option<bool>,
@@ -63,9 +63,9 @@ pub struct Realm {
     pub web_authn_policy_rp_id: Option<String>,
     pub web_authn_policy_passwordless_rp_id: Option<String>,
     pub smtp_server: Config,
-    pub identity_providers: List<NamedEntry>,
-    pub organizations: List<NamedEntry>,
-    pub components: Option<BTreeMap<String, List<NamedEntry>>>,
+    pub identity_providers: BoundedList<NamedEntry>,
+    pub organizations: BoundedList<NamedEntry>,
+    pub components: Option<BTreeMap<String, BoundedList<NamedEntry>>>,
     pub client_policies: Option<ClientPolicies>,
     /// Present only in the export of a single client.
     pub client_id: Option<String>,
@@ -104,11 +104,11 @@ pub struct NamedEntry {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct ClientPolicies {
-    pub policies: List<NamedEntry>,
+    pub policies: BoundedList<NamedEntry>,
 }
 
 /// Role names by client ID.
-pub type ClientRoles = Option<BTreeMap<String, List<String>>>;
+pub type ClientRoles = Option<BTreeMap<String, BoundedList<String>>>;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -121,15 +121,15 @@ pub struct User {
     pub email: Option<String>,
     pub email_verified: Option<bool>,
     pub attributes: Config,
-    pub credentials: List<Credential>,
-    pub required_actions: List<String>,
-    pub realm_roles: List<String>,
+    pub credentials: BoundedList<Credential>,
+    pub required_actions: BoundedList<String>,
+    pub realm_roles: BoundedList<String>,
     pub client_roles: ClientRoles,
     /// The former name of `client_roles`.
     pub application_roles: ClientRoles,
-    pub groups: List<String>,
+    pub groups: BoundedList<String>,
     pub federation_link: Option<String>,
-    pub federated_identities: List<NamedEntry>,
+    pub federated_identities: BoundedList<NamedEntry>,
     pub service_account_client_id: Option<String>,
 }
 
@@ -158,17 +158,17 @@ pub struct Group {
     pub name: String,
     pub description: Option<String>,
     pub attributes: Config,
-    pub realm_roles: List<String>,
+    pub realm_roles: BoundedList<String>,
     pub client_roles: ClientRoles,
-    pub sub_groups: List<Group>,
+    pub sub_groups: BoundedList<Group>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Roles {
-    pub realm: List<Role>,
+    pub realm: BoundedList<Role>,
     #[serde(alias = "application")]
-    pub client: Option<BTreeMap<String, List<Role>>>,
+    pub client: Option<BTreeMap<String, BoundedList<Role>>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -181,7 +181,7 @@ pub struct Role {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Composites {
-    pub realm: List<String>,
+    pub realm: BoundedList<String>,
     #[serde(alias = "application")]
     pub client: ClientRoles,
 }
@@ -196,10 +196,10 @@ pub struct Client {
     pub root_url: Option<String>,
     pub base_url: Option<String>,
     pub admin_url: Option<String>,
-    pub redirect_uris: List<String>,
-    pub web_origins: Option<List<String>>,
+    pub redirect_uris: BoundedList<String>,
+    pub web_origins: Option<BoundedList<String>>,
     pub client_template: Option<String>,
-    pub default_roles: List<String>,
+    pub default_roles: BoundedList<String>,
     pub client_authenticator_type: Option<String>,
     pub secret: Option<Zeroizing<String>>,
     pub public_client: Option<bool>,
@@ -214,16 +214,16 @@ pub struct Client {
     pub full_scope_allowed: Option<bool>,
     pub attributes: Config,
     pub authentication_flow_binding_overrides: Config,
-    pub protocol_mappers: List<Mapper>,
-    pub default_client_scopes: Option<List<String>>,
-    pub optional_client_scopes: Option<List<String>>,
+    pub protocol_mappers: BoundedList<Mapper>,
+    pub default_client_scopes: Option<BoundedList<String>>,
+    pub optional_client_scopes: Option<BoundedList<String>>,
 }
 
 /// A client's authorization services.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Authorization {
-    pub policies: List<Policy>,
+    pub policies: BoundedList<Policy>,
 }
 
 /// A policy, or a permission that applies policies to resources.
@@ -268,7 +268,7 @@ pub struct ClientScope {
     pub description: Option<String>,
     pub protocol: Option<String>,
     pub attributes: Config,
-    pub protocol_mappers: List<Mapper>,
+    pub protocol_mappers: BoundedList<Mapper>,
 }
 
 /// Roles that a client or a client scope may put in tokens.
@@ -278,7 +278,7 @@ pub struct ScopeMapping {
     pub client: Option<String>,
     #[serde(alias = "clientTemplate")]
     pub client_scope: Option<String>,
-    pub roles: List<String>,
+    pub roles: BoundedList<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -294,7 +294,7 @@ pub struct Mapper {
 #[serde(default, rename_all = "camelCase")]
 pub struct Flow {
     pub alias: String,
-    pub authentication_executions: List<Execution>,
+    pub authentication_executions: BoundedList<Execution>,
 }
 
 #[derive(Default, Deserialize)]
@@ -311,24 +311,24 @@ pub struct Execution {
 pub struct Config(Option<BTreeMap<String, Value>>);
 
 impl Config {
-    pub fn of(object: Value) -> Config {
+    pub fn from_json(object: Value) -> Config {
         Config(serde_json::from_value(object).ok())
     }
 
     pub fn has_blank(&self, name: &str) -> bool {
-        self.raw(name).iter().filter_map(Value::as_str).any(|text| text.trim().is_empty())
+        self.raw_values(name).iter().filter_map(Value::as_str).any(|text| text.trim().is_empty())
     }
 
     /// A mapper's switch, which Keycloak reads case-sensitively.
-    pub fn switch(&self, name: &str) -> Option<bool> {
-        self.all(name).first().map(|text| text == "true")
+    pub fn case_sensitive_flag(&self, name: &str) -> Option<bool> {
+        self.all_values(name).first().map(|text| text == "true")
     }
 
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.iter().flatten().map(|(name, _)| name.as_str())
     }
 
-    fn raw(&self, name: &str) -> &[Value] {
+    fn raw_values(&self, name: &str) -> &[Value] {
         match self.0.as_ref().and_then(|map| map.get(name)) {
             Some(Value::Array(values)) => values,
             Some(value) => std::slice::from_ref(value),
@@ -338,21 +338,21 @@ impl Config {
 
     /// The first value, if it is a string that is not empty.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.raw(name).first()?.as_str().filter(|text| !text.is_empty())
+        self.raw_values(name).first()?.as_str().filter(|text| !text.is_empty())
     }
 
     /// All values that are not empty, as strings.
-    pub fn all(&self, name: &str) -> Vec<String> {
+    pub fn all_values(&self, name: &str) -> Vec<String> {
         let text = |value: &Value| match value {
             Value::String(text) => non_empty(Some(text)).map(str::to_owned),
             Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
             _ => None,
         };
-        self.raw(name).iter().filter_map(text).collect()
+        self.raw_values(name).iter().filter_map(text).collect()
     }
 
     pub fn flag(&self, name: &str) -> Option<bool> {
-        self.all(name).first().map(|text| text.eq_ignore_ascii_case("true"))
+        self.all_values(name).first().map(|text| text.eq_ignore_ascii_case("true"))
     }
 
     pub fn is_on(&self, name: &str) -> bool {
@@ -360,7 +360,7 @@ impl Config {
     }
 
     pub fn number(&self, name: &str) -> Option<i64> {
-        self.all(name).first()?.parse().ok()
+        self.all_values(name).first()?.parse().ok()
     }
 }
 
@@ -375,15 +375,15 @@ pub fn is_placeholder(secret: &str) -> bool {
 }
 
 /// A list of at most [`MAX_USERS`] entries. `null` is an empty list.
-pub struct List<T>(pub Vec<T>);
+pub struct BoundedList<T>(pub Vec<T>);
 
-impl<T> Default for List<T> {
+impl<T> Default for BoundedList<T> {
     fn default() -> Self {
-        List(Vec::new())
+        BoundedList(Vec::new())
     }
 }
 
-impl<T> Deref for List<T> {
+impl<T> Deref for BoundedList<T> {
     type Target = [T];
 
     fn deref(&self) -> &[T] {
@@ -391,7 +391,7 @@ impl<T> Deref for List<T> {
     }
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for BoundedList<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(ListVisitor(PhantomData))
     }
@@ -400,17 +400,17 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
 struct ListVisitor<T>(PhantomData<T>);
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
-    type Value = List<T>;
+    type Value = BoundedList<T>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("a list")
     }
 
-    fn visit_unit<E: Error>(self) -> Result<List<T>, E> {
-        Ok(List::default())
+    fn visit_unit<E: Error>(self) -> Result<BoundedList<T>, E> {
+        Ok(BoundedList::default())
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut entries: A) -> Result<List<T>, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut entries: A) -> Result<BoundedList<T>, A::Error> {
         let mut list = Vec::new();
         while let Some(entry) = entries.next_element()? {
             if list.len() == MAX_USERS {
@@ -419,6 +419,6 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
             list.push(entry);
         }
         list.shrink_to_fit();
-        Ok(List(list))
+        Ok(BoundedList(list))
     }
 }

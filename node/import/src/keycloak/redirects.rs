@@ -15,17 +15,17 @@ const BROWSER_SCHEMES: [&str; 8] =
     ["about", "blob", "data", "file", "filesystem", "javascript", "vbscript", "view-source"];
 
 #[derive(Default)]
-pub struct Redirects {
+pub struct ConvertedRedirects {
     /// URIs and patterns that match nothing that Keycloak would reject.
     pub uris: BTreeSet<String>,
     /// Entries that were narrowed or left out.
     pub unmatched: Vec<String>,
 }
 
-pub fn convert<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> Redirects {
-    let mut redirects = Redirects::default();
+pub fn convert_redirects<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> ConvertedRedirects {
+    let mut redirects = ConvertedRedirects::default();
     for entry in entries.map(str::trim).filter(|entry| !entry.is_empty()) {
-        let entry = without_open_port(absolute(client, entry));
+        let entry = without_open_port(absolute_url(client, entry));
         let uri = match entry.strip_suffix('*') {
             Some(prefix) => Some(format!("{}/", prefix.strip_suffix('/').unwrap_or(prefix)))
                 .filter(|prefix| is_web_url(prefix, true) && !prefix.contains('?'))
@@ -55,7 +55,7 @@ pub fn web_origins(client: &Client) -> Result<Option<BTreeSet<String>>, &'static
         return Ok(None);
     }
     if origins.remove("+") {
-        let uris = Vec::from_iter(client.redirect_uris.iter().map(|uri| absolute(client, uri)));
+        let uris = Vec::from_iter(client.redirect_uris.iter().map(|uri| absolute_url(client, uri)));
         if uris.iter().any(|uri| uri.starts_with(['/', '$'])) {
             return Err("it depends on a URL that is not in the export");
         }
@@ -73,7 +73,7 @@ fn without_open_port(entry: String) -> String {
 }
 
 /// Resolves a path against the client's root URL.
-pub fn absolute(client: &Client, url: &str) -> String {
+pub fn absolute_url(client: &Client, url: &str) -> String {
     match non_empty(client.root_url.as_ref()) {
         Some(root) if url.starts_with('/') => format!("{}{url}", root.trim_end_matches('/')),
         _ => url.to_owned(),

@@ -22,23 +22,27 @@ pub fn rename_client_references(records: &mut Records, new_ids: &BTreeMap<String
     let users = records.users.iter_mut().map(|user| &mut user.profile);
     for profile in users.chain(records.groups.iter_mut().map(|group| &mut group.profile)) {
         for field in ["attributes", "claims"] {
-            replace(profile.get_mut(field).and_then(|all| all.get_mut(CLIENT_ROLES)), rename_role);
+            replace_strings(profile.get_mut(field).and_then(|all| all.get_mut(CLIENT_ROLES)), rename_role);
         }
     }
     for app in &mut records.apps {
-        replace(app.profile.get_mut("keycloak_roles"), rename_role);
-        replace(app.profile.get_mut("keycloak_service_roles"), rename_role);
+        replace_strings(app.profile.get_mut("keycloak_roles"), rename_role);
+        replace_strings(app.profile.get_mut("keycloak_service_roles"), rename_role);
         let rename_id = |id: &str| new_ids.get(id).cloned();
-        replace(app.profile.get_mut("audience"), rename_id);
-        replace(app.profile.get_mut("service_attributes").and_then(|all| all.get_mut(SERVICE_CLIENT_ID)), rename_id);
-        members(app.profile.get_mut("keycloak_scope_roles")).for_each(|roles| replace(Some(roles), rename_role));
-        for mapping in members(app.profile.get_mut("claim_mappings")) {
+        replace_strings(app.profile.get_mut("audience"), rename_id);
+        replace_strings(
+            app.profile.get_mut("service_attributes").and_then(|all| all.get_mut(SERVICE_CLIENT_ID)),
+            rename_id,
+        );
+        object_values_mut(app.profile.get_mut("keycloak_scope_roles"))
+            .for_each(|roles| replace_strings(Some(roles), rename_role));
+        for mapping in object_values_mut(app.profile.get_mut("claim_mappings")) {
             match mapping["source"].as_str() {
-                Some("audience") => replace(mapping.get_mut("value"), rename_id),
-                Some("client_roles") => replace(mapping.get_mut("from"), rename_id),
+                Some("audience") => replace_strings(mapping.get_mut("value"), rename_id),
+                Some("client_roles") => replace_strings(mapping.get_mut("from"), rename_id),
                 _ => {}
             }
-            replace(mapping.get_mut("claim"), |claim| {
+            replace_strings(mapping.get_mut("claim"), |claim| {
                 let id = claim.strip_prefix("resource_access.")?.strip_suffix(".roles")?.replace("\\.", ".");
                 Some(format!("resource_access.{}.roles", rename_id(&id)?.replace('.', "\\.")))
             });
@@ -46,12 +50,12 @@ pub fn rename_client_references(records: &mut Records, new_ids: &BTreeMap<String
     }
 }
 
-fn members(object: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {
+fn object_values_mut(object: Option<&mut Value>) -> impl Iterator<Item = &mut Value> {
     object.and_then(Value::as_object_mut).into_iter().flat_map(|members| members.values_mut())
 }
 
 /// Replaces a text, or the entries of a list, if `rename` returns a new value.
-fn replace(value: Option<&mut Value>, rename: impl Fn(&str) -> Option<String>) {
+fn replace_strings(value: Option<&mut Value>, rename: impl Fn(&str) -> Option<String>) {
     let entries = match value {
         Some(Value::Array(entries)) => entries.as_mut_slice(),
         Some(entry) => std::slice::from_mut(entry),

@@ -9,29 +9,29 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use symbolon_api::import::Records;
 
-use super::attributes::{CLIENT_ROLES, Field, REALM_ROLES};
-use super::defaults::OFFLINE;
-use super::legacy::{CopiedClaim, Legacy};
-use super::mapping::levels;
+use super::attributes::{CLIENT_ROLES, REALM_ROLES, UserField};
+use super::defaults::OFFLINE_ACCESS;
+use super::legacy::{CopiedClaim, LegacyImport};
+use super::mapping::split_claim_path;
 use super::rename_client_references;
-use super::verdict::{ACCESS, ALL_TOKENS, ID};
+use super::verdict::{ACCESS_TOKEN, ALL_TOKENS, ID_TOKEN};
 
 type Fields = Map<String, Value>;
-type Set = BTreeSet<String>;
+type StringSet = BTreeSet<String>;
 
 const HAS_MAPPINGS: &str = "the app has its own claim mappings, so it is not converted and loses the claims that the \
                             repair removes: map those claims, or remove its mappings and run the repair again";
 
 /// The repair of one realm.
-pub struct Repair {
-    legacy: Legacy,
+pub struct RealmRepair {
+    legacy: LegacyImport,
     current: Records,
 }
 
-/// A record, by its position in [`Repair::records`].
+/// A record, by its position in [`RealmRepair::records`].
 #[derive(Clone, Copy)]
 #[allow(missing_docs, reason = "the variants are the lists of the records")]
-pub enum Record {
+pub enum RecordIndex {
     Group(usize),
     User(usize),
     App(usize),
@@ -39,7 +39,7 @@ pub enum Record {
 
 /// The change to one object.
 #[derive(Default, PartialEq, Serialize)]
-pub struct Edit {
+pub struct RepairEdit {
     /// A merge patch for the admin API.
     pub patch: Fields,
     /// What the administrator must know about it.
@@ -50,20 +50,20 @@ pub struct Edit {
 }
 
 /// The values of a claim, an attribute or a list.
-fn texts(value: &Value) -> Vec<String> {
+fn string_values(value: &Value) -> Vec<String> {
     match value {
         Value::Null => Vec::new(),
-        Value::Array(values) => values.iter().flat_map(texts).collect(),
+        Value::Array(values) => values.iter().flat_map(string_values).collect(),
         Value::String(text) => vec![text.clone()],
         other => vec![other.to_string()],
     }
 }
 
-fn set(value: &Value) -> Set {
-    texts(value).into_iter().collect()
+fn string_set(value: &Value) -> StringSet {
+    string_values(value).into_iter().collect()
 }
 
-fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn object_entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
@@ -73,21 +73,21 @@ fn is_converted(stored: &Value) -> bool {
     has_roles("attributes") && !has_roles("claims") || !stored["attributes"]["path"].is_null()
 }
 
-impl Edit {
-    fn put(&mut self, field: &str, name: &str, value: Value) {
+impl RepairEdit {
+    fn set_nested_field(&mut self, field: &str, name: &str, value: Value) {
         self.patch.entry(field).or_insert(Value::Null)[name] = value;
     }
 }
 
 /// The versions of one object.
-struct Versions<'a> {
+struct ObjectVersions<'a> {
     stored: &'a Value,
     legacy: Value,
     current: Value,
 }
 
-impl Repair {
-    pub(super) fn new(mut legacy: Legacy, mut current: Records, new_ids: &BTreeMap<String, String>) -> Self {
+impl RealmRepair {
+    pub(super) fn new(mut legacy: LegacyImport, mut current: Records, new_ids: &BTreeMap<String, String>) -> Self {
         rename_client_references(&mut legacy.records, new_ids);
         rename_client_references(&mut current, new_ids);
         for source in legacy.claims.values_mut() {
@@ -97,7 +97,7 @@ impl Repair {
                 client.clone_from(new);
             }
         }
-        Repair { legacy, current }
+        RealmRepair { legacy, current }
     }
 
     /// The records to look for in the cluster.
@@ -106,17 +106,17 @@ impl Repair {
     }
 
     /// Converts an app, or gives a user or a group the attributes that converted apps read.
-    pub fn convert(&self, record: Record, stored: &Value) -> Edit {
+    pub fn convert(&self, record: RecordIndex, stored: &Value) -> RepairEdit {
         let [legacy, current] = [&self.legacy.records, &self.current].map(|records| {
             json!(match record {
-                Record::Group(at) => records.groups.get(at).map(|group| &group.profile),
-                Record::User(at) => records.users.get(at).map(|user| &user.profile),
-                Record::App(at) => records.apps.get(at).map(|app| &app.profile),
+                RecordIndex::Group(at) => records.groups.get(at).map(|group| &group.profile),
+                RecordIndex::User(at) => records.users.get(at).map(|user| &user.profile),
+                RecordIndex::App(at) => records.apps.get(at).map(|app| &app.profile),
             })
         });
-        let (versions, mut edit) = (Versions { stored, legacy, current }, Edit::default());
-        if let Record::App(_) = record {
-            Repair::convert_app(&versions, &mut edit);
+        let (versions, mut edit) = (ObjectVersions { stored, legacy, current }, RepairEdit::default());
+        if let RecordIndex::App(_) = record {
+            RealmRepair::convert_app(&versions, &mut edit);
         } else if !is_converted(stored) {
             versions.move_roles(&mut edit);
             self.add_attributes(&versions, &mut edit);
@@ -126,28 +126,29 @@ impl Repair {
     }
 
     /// Removes the copies of mapper results from a user or a group, after the apps are converted. `is_converting` is
-    /// whether [`Repair::convert`] precedes this in the same run.
-    pub fn remove_copies(&self, stored: &Value, is_converting: bool) -> Edit {
-        let mut edit = Edit::default();
+    /// whether [`RealmRepair::convert`] precedes this in the same run.
+    pub fn remove_copies(&self, stored: &Value, is_converting: bool) -> RepairEdit {
+        let mut edit = RepairEdit::default();
         for (claim, source) in self.legacy.claims.iter().filter(|(claim, _)| !stored["claims"][*claim].is_null()) {
             // A mapping reads a custom claim if the attribute of that name is missing.
             let is_read = matches!(source, CopiedClaim::Field { name, .. } if name == claim && stored["attributes"][name].is_null());
             if is_converting || !is_read {
-                edit.put("claims", claim, Value::Null);
+                edit.set_nested_field("claims", claim, Value::Null);
             }
         }
         edit
     }
 
-    fn add_attributes(&self, Versions { stored, legacy, current }: &Versions<'_>, edit: &mut Edit) {
-        let mut wanted =
-            BTreeMap::from_iter(members(&current["attributes"]).map(|(name, it)| (name.clone(), texts(it))));
+    fn add_attributes(&self, ObjectVersions { stored, legacy, current }: &ObjectVersions<'_>, edit: &mut RepairEdit) {
+        let mut wanted = BTreeMap::from_iter(
+            object_entries(&current["attributes"]).map(|(name, it)| (name.clone(), string_values(it))),
+        );
         let mut edited = BTreeMap::<String, Vec<String>>::new();
         for (claim, source) in &self.legacy.claims {
-            let values = texts(&stored["claims"][claim]);
+            let values = string_values(&stored["claims"][claim]);
             if let CopiedClaim::Field { name, .. } = source
-                && let field @ Field::Attribute(_) = Field::named(name)
-                && values != texts(&legacy["claims"][claim])
+                && let field @ UserField::Attribute(_) = UserField::from_name(name)
+                && values != string_values(&legacy["claims"][claim])
             {
                 edited.entry(field.stored_name()).or_insert_with(|| values.clone()).retain(|it| values.contains(it));
             }
@@ -158,17 +159,18 @@ impl Repair {
                 && !values.is_empty()
                 && stored["attributes"][&name].is_null()
             {
-                edit.put("attributes", &name, json!(values));
+                edit.set_nested_field("attributes", &name, json!(values));
             }
         }
     }
 
     /// A mapping reads the source of a copy, so it would undo an edit of the copy alone.
-    fn check_copies(&self, Versions { stored, legacy, .. }: &Versions<'_>, edit: &mut Edit) {
-        let [realm_roles, client_roles] = [REALM_ROLES, CLIENT_ROLES].map(|name| set(&stored["claims"][name]));
+    fn check_copies(&self, ObjectVersions { stored, legacy, .. }: &ObjectVersions<'_>, edit: &mut RepairEdit) {
+        let [realm_roles, client_roles] = [REALM_ROLES, CLIENT_ROLES].map(|name| string_set(&stored["claims"][name]));
         for (claim, source) in &self.legacy.claims {
-            let (before, now) = (set(&legacy["claims"][claim]), set(&stored["claims"][claim]));
-            if matches!(source, CopiedClaim::Field { name, .. } if Field::named(name).profile_field().is_none()) {
+            let (before, now) = (string_set(&legacy["claims"][claim]), string_set(&stored["claims"][claim]));
+            if matches!(source, CopiedClaim::Field { name, .. } if UserField::from_name(name).profile_field().is_none())
+            {
                 continue;
             }
             let would_return = |value: &&String| match source {
@@ -194,18 +196,18 @@ impl Repair {
         let is_own = |name: &&String| {
             !self.legacy.claims.contains_key(*name) && ![REALM_ROLES, CLIENT_ROLES].contains(&name.as_str())
         };
-        for claim in members(&stored["claims"]).map(|(name, _)| name).filter(is_own) {
+        for claim in object_entries(&stored["claims"]).map(|(name, _)| name).filter(is_own) {
             edit.notes
                 .push(format!("the realm's apps no longer receive the claim {claim}: add a mapping where needed"));
         }
     }
 
-    fn convert_app(versions: &Versions<'_>, edit: &mut Edit) {
-        let Versions { stored, current, .. } = versions;
+    fn convert_app(versions: &ObjectVersions<'_>, edit: &mut RepairEdit) {
+        let ObjectVersions { stored, current, .. } = versions;
         if stored["mapped_claims_only"] == true {
             return;
         }
-        if members(&stored["claim_mappings"]).next().is_some() {
+        if object_entries(&stored["claim_mappings"]).next().is_some() {
             return edit.notes.push(HAS_MAPPINGS.into());
         }
         let (mut scopes, removed_scopes) = versions.merge("scope", edit);
@@ -215,39 +217,41 @@ impl Repair {
         // Clients that request a scope which Keycloak did not give them keep working.
         scopes.extend(&list(stored, "scope") - &defaults);
         let removed_scopes = &removed_scopes | &removed_defaults;
-        for (name, mapping) in members(&current["claim_mappings"]) {
-            let claim = mapping["claim"].as_str().and_then(|claim| levels(claim).into_iter().next());
+        for (name, mapping) in object_entries(&current["claim_mappings"]) {
+            let claim = mapping["claim"].as_str().and_then(|claim| split_claim_path(claim).into_iter().next());
             let is_withheld = match claim.as_deref() {
-                None => !set(&mapping["value"]).is_disjoint(&removed_audience),
+                None => !string_set(&mapping["value"]).is_disjoint(&removed_audience),
                 // A hardcoded role would bypass the administrator's filter.
                 Some(_) if mapping["source"] == "constant" && mapping["multivalued"] == true => {
                     versions.is_edited("keycloak_roles")
                 }
                 // These claims depended on a scope that their mappers did not.
                 Some(claim) => match mapping["scope"].as_str() {
-                    Some(scope) if scope == former_scope(claim) && !defaults.contains(scope) => false,
-                    _ => removed_scopes.contains(former_scope(claim)),
+                    Some(scope) if scope == legacy_scope(claim) && !defaults.contains(scope) => false,
+                    _ => removed_scopes.contains(legacy_scope(claim)),
                 },
             };
             let all = if mapping["targets"].is_null() { json!(ALL_TOKENS) } else { mapping["targets"].clone() };
-            let mut targets = set(&all);
-            for target in [ID, ACCESS].into_iter().filter(|target| stored[format!("{target}_claims")] != true) {
+            let mut targets = string_set(&all);
+            for target in
+                [ID_TOKEN, ACCESS_TOKEN].into_iter().filter(|target| stored[format!("{target}_claims")] != true)
+            {
                 if claim.is_some() && targets.remove(target) {
                     edit.notes.push(format!("{target}_claims was turned off, so mappings omit that token"));
                 }
             }
             if !is_withheld && !targets.is_empty() {
                 let mut mapping = mapping.clone();
-                if targets != set(&all) {
+                if targets != string_set(&all) {
                     mapping["targets"] = json!(targets);
                 }
-                edit.put("claim_mappings", name, mapping);
+                edit.set_nested_field("claim_mappings", name, mapping);
             }
         }
         for (name, values) in
-            members(&current["service_attributes"]).filter(|_| stored["service_attributes"].is_null())
+            object_entries(&current["service_attributes"]).filter(|_| stored["service_attributes"].is_null())
         {
-            edit.put("service_attributes", name, values.clone());
+            edit.set_nested_field("service_attributes", name, values.clone());
         }
         if let Some(subject) = current["service_subject"].as_str().filter(|_| stored["service_subject"].is_null()) {
             edit.notes.push(format!("its own tokens keep their sub: for Keycloak's, set service_subject={subject}"));
@@ -267,7 +271,7 @@ impl Repair {
 }
 
 /// The scope with which an app without mappings receives a claim.
-fn former_scope(claim: &str) -> &str {
+fn legacy_scope(claim: &str) -> &str {
     match claim {
         "realm_access" | "resource_access" | "allowed-origins" => "",
         "groups" | "address" => claim,
@@ -277,33 +281,34 @@ fn former_scope(claim: &str) -> &str {
     }
 }
 
-impl Versions<'_> {
-    fn move_roles(&self, edit: &mut Edit) {
+impl ObjectVersions<'_> {
+    fn move_roles(&self, edit: &mut RepairEdit) {
         let (names, claims) = ([REALM_ROLES, CLIENT_ROLES], &self.stored["claims"]);
         if names.iter().all(|name| claims[name].is_null()) {
             return;
         }
         // A role that was not imported may be part of a composite role that was removed since.
-        let is_intact = names.iter().all(|name| set(&self.legacy["claims"][name]).is_subset(&set(&claims[name])));
+        let is_intact =
+            names.iter().all(|name| string_set(&self.legacy["claims"][name]).is_subset(&string_set(&claims[name])));
         for name in names {
-            let mut roles = &set(&claims[name]) | &set(&self.stored["attributes"][name]);
-            let omitted = &set(&self.current["attributes"][name]) - &set(&self.legacy["claims"][name]);
+            let mut roles = &string_set(&claims[name]) | &string_set(&self.stored["attributes"][name]);
+            let omitted = &string_set(&self.current["attributes"][name]) - &string_set(&self.legacy["claims"][name]);
             if is_intact {
                 roles.extend(omitted);
             } else if !omitted.is_subset(&roles) {
                 edit.notes.push(format!("roles were removed, so the {name} that the import omitted are not added"));
             }
             if !roles.is_empty() {
-                edit.put("attributes", name, json!(roles));
+                edit.set_nested_field("attributes", name, json!(roles));
             }
             if !claims[name].is_null() {
-                edit.put("claims", name, Value::Null);
+                edit.set_nested_field("claims", name, Value::Null);
             }
         }
     }
 
     /// The current translation of a list with the administrator's additions and removals, and those removals.
-    fn merge(&self, field: &str, edit: &mut Edit) -> (Set, Set) {
+    fn merge(&self, field: &str, edit: &mut RepairEdit) -> (StringSet, StringSet) {
         let [stored, legacy, current] = [self.stored, &self.legacy, &self.current].map(|app| list(app, field));
         let removed = &legacy - &stored;
         edit.notes.extend(removed.iter().map(|name| format!("{name} was removed from {field}, and stays removed")));
@@ -312,11 +317,11 @@ impl Versions<'_> {
 
     fn is_edited(&self, field: &str) -> bool {
         let (stored, legacy) = (&self.stored[field], &self.legacy[field]);
-        stored.is_null() != legacy.is_null() || set(stored) != set(legacy)
+        stored.is_null() != legacy.is_null() || string_set(stored) != string_set(legacy)
     }
 
-    fn convert_role_lists(&self, edit: &mut Edit) {
-        let Versions { stored, current, .. } = self;
+    fn convert_role_lists(&self, edit: &mut RepairEdit) {
+        let ObjectVersions { stored, current, .. } = self;
         for field in ["keycloak_roles", "keycloak_service_roles"] {
             if self.is_edited(field) {
                 edit.notes.push(format!("{field} was changed after the import, and is kept"));
@@ -325,21 +330,24 @@ impl Versions<'_> {
             }
         }
         // A scope's roles are visible in addition to the filter's.
-        let filter =
-            Some(&stored["keycloak_roles"]).filter(|it| !it.is_null() && self.is_edited("keycloak_roles")).map(set);
+        let filter = Some(&stored["keycloak_roles"])
+            .filter(|it| !it.is_null() && self.is_edited("keycloak_roles"))
+            .map(string_set);
         // Users who were added since the import have offline tokens, but not Keycloak's role for them.
-        for (scope, roles) in members(&current["keycloak_scope_roles"]).filter(|(scope, _)| *scope != OFFLINE) {
+        for (scope, roles) in
+            object_entries(&current["keycloak_scope_roles"]).filter(|(scope, _)| *scope != OFFLINE_ACCESS)
+        {
             if stored["keycloak_scope_roles"][scope].is_null() {
-                let roles = filter.as_ref().map_or_else(|| set(roles), |filter| filter & &set(roles));
-                edit.put("keycloak_scope_roles", scope, json!(roles));
+                let roles = filter.as_ref().map_or_else(|| string_set(roles), |filter| filter & &string_set(roles));
+                edit.set_nested_field("keycloak_scope_roles", scope, json!(roles));
             }
         }
     }
 }
 
-fn list(app: &Value, field: &str) -> Set {
+fn list(app: &Value, field: &str) -> StringSet {
     match app[field].as_str() {
         Some(words) => words.split_whitespace().map(str::to_owned).collect(),
-        None => set(&app[field]),
+        None => string_set(&app[field]),
     }
 }

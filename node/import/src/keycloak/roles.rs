@@ -1,4 +1,4 @@
-//! Expands composite roles, and writes roles in the node's notation.
+//! Expands Keycloak's composite roles, and formats role names as Symbolon stores them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use super::clients::is_imported;
 use super::files::{Export, MASTER};
 use super::model::{ClientRoles, Composites, User};
 
-pub const MANAGEMENT: &str = "realm-management";
+pub const MANAGEMENT_CLIENT: &str = "realm-management";
 /// The node's limit for an entry in an app's role lists.
 const MAX_ROLE_BYTES: usize = 512;
 
@@ -37,21 +37,21 @@ impl<'a> RoleGraph<'a> {
         RoleGraph { defined, apps: apps.map(|client| &*client.client_id).collect(), is_master: export.name == MASTER }
     }
 
-    pub fn all(&self) -> impl Iterator<Item = RoleId<'a>> {
+    pub fn all_roles(&self) -> impl Iterator<Item = RoleId<'a>> {
         self.defined.keys().copied()
     }
 
-    pub fn of_client(&self, client: Option<&'a str>) -> impl Iterator<Item = RoleId<'a>> {
+    pub fn roles_of_client(&self, client: Option<&'a str>) -> impl Iterator<Item = RoleId<'a>> {
         self.defined.range((client, "")..).map(|(role, _)| *role).take_while(move |role| role.0 == client)
     }
 
-    pub fn expand(&self, assigned: impl Iterator<Item = RoleId<'a>>) -> RoleSet<'a> {
+    pub fn expand_composites(&self, assigned: impl Iterator<Item = RoleId<'a>>) -> RoleSet<'a> {
         let (mut roles, mut pending) = (BTreeSet::new(), Vec::from_iter(assigned));
         while let Some(role) = pending.pop() {
             if roles.insert(role)
                 && let Some(&Some(parts)) = self.defined.get(&role)
             {
-                pending.extend(ids(&parts.realm, &parts.client));
+                pending.extend(role_ids(&parts.realm, &parts.client));
             }
         }
         roles
@@ -67,18 +67,18 @@ impl<'a> RoleGraph<'a> {
 
     /// Whether a node reads the role's [`entry`] as this role, rather than as a wildcard or another client's role.
     pub fn is_representable(&self, role: RoleId<'_>) -> bool {
-        let text = entry(role);
+        let text = format_role(role);
         let colon = text.rmatch_indices(':').map(|(at, _)| at).find(|at| self.apps.contains(&text[..*at]));
         let has_owner = role.0.is_none_or(|client| colon.or_else(|| text.find(':')) == Some(client.len()));
         has_owner && !matches!(role.1, "" | "*") && is_storable(&text, MAX_ROLE_BYTES)
     }
 
     /// The attributes that store a user's or a group's roles.
-    pub fn attributes(&self, roles: &RoleSet<'_>) -> Attributes {
+    pub fn role_attributes(&self, roles: &RoleSet<'_>) -> Attributes {
         let mut attributes = Attributes::new();
         for role in roles.iter().filter(|role| self.is_representable(**role)) {
             let (name, value) =
-                if role.0.is_some() { (CLIENT_ROLES, entry(*role)) } else { (REALM_ROLES, role.1.into()) };
+                if role.0.is_some() { (CLIENT_ROLES, format_role(*role)) } else { (REALM_ROLES, role.1.into()) };
             attributes.entry(name.to_owned()).or_default().push(value);
         }
         attributes
@@ -86,7 +86,7 @@ impl<'a> RoleGraph<'a> {
 }
 
 /// A role as an app's lists name it.
-pub fn entry((client, role): RoleId<'_>) -> String {
+pub fn format_role((client, role): RoleId<'_>) -> String {
     match client {
         None if !role.contains(':') && role != "*" => role.to_owned(),
         _ => format!("{}:{role}", client.unwrap_or_default()),
@@ -94,22 +94,22 @@ pub fn entry((client, role): RoleId<'_>) -> String {
 }
 
 pub fn administrator_role(is_master: bool) -> RoleId<'static> {
-    if is_master { (None, "admin") } else { (Some(MANAGEMENT), "realm-admin") }
+    if is_master { (None, "admin") } else { (Some(MANAGEMENT_CLIENT), "realm-admin") }
 }
 
 /// Whether the client exists only for the roles that administer a realm.
 pub fn is_management_client(id: &str, is_master: bool) -> bool {
-    id == MANAGEMENT || is_master && id.ends_with("-realm")
+    id == MANAGEMENT_CLIENT || is_master && id.ends_with("-realm")
 }
 
 impl User {
     /// The roles that are assigned to the user directly.
     pub fn roles(&self) -> impl Iterator<Item = RoleId<'_>> {
-        ids(&self.realm_roles, &self.client_roles)
+        role_ids(&self.realm_roles, &self.client_roles)
     }
 }
 
-pub fn ids<'a>(realm: &'a [String], clients: &'a ClientRoles) -> impl Iterator<Item = RoleId<'a>> {
+pub fn role_ids<'a>(realm: &'a [String], clients: &'a ClientRoles) -> impl Iterator<Item = RoleId<'a>> {
     let clients = clients.iter().flatten();
     let of_clients = clients.flat_map(|(client, names)| names.iter().map(move |name| (Some(&**client), &**name)));
     realm.iter().map(|name| (None, &**name)).chain(of_clients)

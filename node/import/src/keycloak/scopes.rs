@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_api::import::ImportedScope;
 
-use super::model::{Client, ClientScope, OPENID, Realm, non_empty};
+use super::model::{Client, ClientScope, OIDC_PROTOCOL, Realm, non_empty};
 use super::roles::RoleId;
 use crate::representable::STANDARD_SCOPES;
 
 /// Built-in scopes that a node accepts in any request, without a definition.
-pub const INTERNAL: [&str; 7] =
+pub const BUILT_IN_SCOPES: [&str; 7] =
     ["acr", "basic", "role_list", "roles", "saml_organization", "service_account", "web-origins"];
 /// The node's limit.
 const MAX_NAME_BYTES: usize = 128;
 
 /// The realm's client scopes and role scope mappings.
 #[derive(Default)]
-pub struct Scopes<'a> {
+pub struct RealmScopes<'a> {
     pub definitions: BTreeMap<&'a str, &'a ClientScope>,
     /// The roles that are mapped to each client, by client ID.
     pub client_roles: BTreeMap<&'a str, Vec<RoleId<'a>>>,
@@ -59,10 +59,10 @@ impl Client {
     }
 }
 
-impl<'a> Scopes<'a> {
+impl<'a> RealmScopes<'a> {
     pub fn new(realm: &'a Realm) -> Self {
         let definitions = realm.scopes().iter().map(|scope| (&*scope.name, scope)).collect();
-        let mut scopes = Scopes { definitions, ..Scopes::default() };
+        let mut scopes = RealmScopes { definitions, ..RealmScopes::default() };
         let of_clients = realm.client_scope_mappings.iter().flatten().map(|(owner, all)| (Some(owner.as_str()), all));
         for (owner, mappings) in of_clients.chain([(None, &realm.scope_mappings)]) {
             for mapping in mappings.iter().filter(|mapping| !mapping.roles.is_empty()) {
@@ -77,13 +77,13 @@ impl<'a> Scopes<'a> {
     }
 
     /// Keycloak ignores a scope that is undefined, or that does not state this protocol.
-    pub fn usable(&self, name: &str) -> Option<&'a ClientScope> {
-        self.definitions.get(name).copied().filter(|scope| scope.protocol.as_deref() == Some(OPENID))
+    pub fn usable_scope(&self, name: &str) -> Option<&'a ClientScope> {
+        self.definitions.get(name).copied().filter(|scope| scope.protocol.as_deref() == Some(OIDC_PROTOCOL))
     }
 
     pub fn assigned_to(&self, client: &Client) -> Vec<AssignedScope<'a>> {
         let assigned = |(name, is_default): (&str, bool)| {
-            let definition = self.usable(name)?;
+            let definition = self.usable_scope(name)?;
             let is_listed = definition.attributes.flag("include.in.token.scope") != Some(false);
             let is_unconditional = is_default && !self.scope_roles.contains_key(name);
             Some(AssignedScope { definition, is_default, is_listed, is_unconditional })
@@ -92,7 +92,7 @@ impl<'a> Scopes<'a> {
     }
 
     /// The records for those scopes that Symbolon does not define.
-    pub fn records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
+    pub fn scope_records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
         let record = |name: String| {
             let description = self.definitions.get(&*name).and_then(|scope| non_empty(scope.description.as_ref()));
             ImportedScope { description: description.unwrap_or(&name).replace(char::is_control, " "), name }

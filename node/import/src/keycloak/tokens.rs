@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, json};
 
-use super::attributes::{Attributes, Field, MAX_VALUES, SERVICE_CLIENT_ID, limited};
+use super::attributes::{Attributes, MAX_VALUES, SERVICE_CLIENT_ID, UserField, apply_limits};
 use super::clients::Converter;
-use super::mapping::{Mapping, Origin};
+use super::mapping::{Mapping, MappingSource};
 use super::model::{User, non_empty};
-use super::roles::{RoleSet, entry};
-use super::scopes::INTERNAL;
-use super::users::profile;
-use super::verdict::{ACCESS, ALL_TOKENS, ANY_CLAIM, CHECK_UNUSED, Difference, INTROSPECTION};
+use super::roles::{RoleSet, format_role};
+use super::scopes::BUILT_IN_SCOPES;
+use super::users::convert_profile;
+use super::verdict::{ACCESS_TOKEN, ALL_TOKENS, ANY_CLAIM, CHECK_UNUSED, Difference, INTROSPECTION};
 use crate::representable::STANDARD_SCOPES;
 
 /// The node's limit.
@@ -20,24 +20,24 @@ const MAX_ACCESS_TOKEN_TTL_S: i64 = 24 * 3600;
 const MAX_NAME_STEM_BYTES: usize = 56;
 
 impl<'a> Converter<'a, '_> {
-    pub fn tokens(&mut self) {
+    pub fn convert_token_settings(&mut self) {
         let (attributes, realm) = (&self.client.attributes, &self.context.export.realm);
         let default = non_empty(realm.default_signature_algorithm.as_ref()).unwrap_or("RS256");
         let of_id_tokens = attributes.get("id.token.signed.response.alg").unwrap_or(default);
-        self.algorithm("id_token_signed_response_alg", of_id_tokens);
+        self.set_algorithm("id_token_signed_response_alg", of_id_tokens);
         if attributes.get("access.token.signed.response.alg").unwrap_or(default) != of_id_tokens {
-            self.differs(
+            self.add_difference(
                 "the signing algorithm for access tokens is not imported",
                 "check that services accept the new one",
             );
         }
         if let Some(name) = attributes.get("user.info.response.signature.alg").filter(|name| *name != "unsigned") {
-            self.algorithm("userinfo_signed_response_alg", name);
+            self.set_algorithm("userinfo_signed_response_alg", name);
         }
         let lifetime = attributes.number("access.token.lifespan").or(realm.access_token_lifespan);
         if let Some(seconds) = lifetime.filter(|seconds| *seconds > 0) {
             if seconds > MAX_ACCESS_TOKEN_TTL_S {
-                self.differs(
+                self.add_difference(
                     "the access token lifetime is reduced to 24 hours",
                     "check that the app renews its tokens",
                 );
@@ -47,9 +47,9 @@ impl<'a> Converter<'a, '_> {
     }
 
     /// Other algorithms are not enabled on a node by default.
-    fn algorithm(&mut self, field: &str, name: &str) {
+    fn set_algorithm(&mut self, field: &str, name: &str) {
         if !matches!(name, "RS256" | "ES256") {
-            self.differs(&format!("{field} is RS256 instead of {name}"), "check that the app accepts it");
+            self.add_difference(&format!("{field} is RS256 instead of {name}"), "check that the app accepts it");
         }
         self.set(field, if name == "ES256" { name } else { "RS256" });
     }
@@ -59,14 +59,17 @@ impl<'a> Converter<'a, '_> {
         let mut audience = BTreeSet::from_iter((client.bearer_only == Some(true)).then(|| client.client_id.clone()));
         for mut mapping in self.mapped.list.iter().cloned() {
             // The app's own `audience` also applies to resource indicators and token exchange.
-            if mapping.source == Origin::Audience && mapping.is_unconditional && mapping.targets.remove(ACCESS) {
+            if mapping.source == MappingSource::Audience
+                && mapping.is_unconditional
+                && mapping.targets.remove(ACCESS_TOKEN)
+            {
                 audience.extend(mapping.value.clone());
             }
             if mapping.targets.is_empty() {
                 continue;
             }
             let plain = |char: char| if char.is_ascii_alphanumeric() || char == '-' { char } else { '_' };
-            let stem = String::from_iter(mapping.top_level().chars().take(MAX_NAME_STEM_BYTES).map(plain));
+            let stem = String::from_iter(mapping.top_level_claim().chars().take(MAX_NAME_STEM_BYTES).map(plain));
             let mut names =
                 std::iter::once(stem.clone()).chain((2..=usize::MAX).map(|number| format!("{stem}-{number}")));
             let name = names.find(|name| !mappings.contains_key(name)).unwrap_or_default();
@@ -82,11 +85,13 @@ impl<'a> Converter<'a, '_> {
     }
 
     /// Sets the app's scopes, and returns those that need a definition.
-    pub fn scopes(&mut self) -> BTreeSet<String> {
+    pub fn convert_scopes(&mut self) -> BTreeSet<String> {
         let (client, scopes) = (self.client, self.context.scopes);
-        let is_expected = |name: &str| name == "openid" || name != "roles" && INTERNAL.contains(&name);
-        for name in client.scope_names().into_keys().filter(|it| scopes.usable(it).is_none() && !is_expected(it)) {
-            self.note(format!(
+        let is_expected = |name: &str| name == "openid" || name != "roles" && BUILT_IN_SCOPES.contains(&name);
+        for name in
+            client.scope_names().into_keys().filter(|it| scopes.usable_scope(it).is_none() && !is_expected(it))
+        {
+            self.add_note(format!(
                 "the scope {name} is ignored, as in Keycloak: the file does not define it for openid-connect"
             ));
         }
@@ -104,7 +109,7 @@ impl<'a> Converter<'a, '_> {
                 Some(format!("the scope {:?} is now {name}", scope.definition.name))
             };
             if let Some(message) = message {
-                self.verdict.add(Difference::claim("scope", [ACCESS], &message, CHECK_UNUSED));
+                self.verdict.add_difference(Difference::for_claim("scope", [ACCESS_TOKEN], &message, CHECK_UNUSED));
             }
             // Other default scopes apply without being granted.
             if scope.is_listed || !scope.is_default || STANDARD_SCOPES.contains(&&*name) {
@@ -115,12 +120,19 @@ impl<'a> Converter<'a, '_> {
         }
         for name in unlisted.difference(&default) {
             let adds_roles = !client.has_full_scope() && scopes.scope_roles.contains_key(name.as_str());
-            for mapping in self.mapped.list.iter().filter(|it| it.claim.is_some() && it.targets.contains(ACCESS)) {
-                let has_roles = matches!(mapping.source, Origin::RealmRoles | Origin::ClientRoles);
+            for mapping in
+                self.mapped.list.iter().filter(|it| it.claim.is_some() && it.targets.contains(ACCESS_TOKEN))
+            {
+                let has_roles = matches!(mapping.source, MappingSource::RealmRoles | MappingSource::ClientRoles);
                 if mapping.scope.as_ref() == Some(name) || adds_roles && has_roles {
                     let message = format!("it lacks what the scope {name} adds to the token");
                     let remedy = "remove the scope from keycloak_unlisted_scopes";
-                    self.verdict.add(Difference::claim(&mapping.top_level(), [INTROSPECTION], &message, remedy));
+                    self.verdict.add_difference(Difference::for_claim(
+                        &mapping.top_level_claim(),
+                        [INTROSPECTION],
+                        &message,
+                        remedy,
+                    ));
                 }
             }
         }
@@ -133,30 +145,35 @@ impl<'a> Converter<'a, '_> {
     }
 
     /// Sets the role filters. Returns the roles that the app can receive with any scope, unless it receives all.
-    pub fn roles(&mut self) -> Option<RoleSet<'a>> {
+    pub fn convert_roles(&mut self) -> Option<RoleSet<'a>> {
         let (client, context, hidden) = (self.client, self.context, &self.mapped.renamed_roles);
         let (own, graph) = (Some(client.client_id.as_str()), context.roles);
         let is_full = client.has_full_scope();
         let mapped = context.scopes.client_roles.get(&*client.client_id).into_iter().flatten().copied();
         let mut visible = match is_full {
-            true => (!hidden.is_empty()).then(|| RoleSet::from_iter(graph.all())),
-            false => Some(graph.expand(mapped.chain(graph.of_client(own)))),
+            true => (!hidden.is_empty()).then(|| RoleSet::from_iter(graph.all_roles())),
+            false => Some(graph.expand_composites(mapped.chain(graph.roles_of_client(own)))),
         };
         if let Some(visible) = &visible {
             // A wildcard also covers roles that are added later.
             let mut open = BTreeSet::from_iter(visible.iter().filter(|_| is_full).map(|role| role.0).chain([own]));
             open.retain(|owner| hidden.iter().all(|role| role.0 != *owner));
             let named = visible.difference(hidden).filter(|role| !open.contains(&role.0)).copied().collect();
-            let list = self.role_list(&named, open.into_iter().map(|owner| entry((owner, "*"))).collect());
+            let list = self.role_list(&named, open.into_iter().map(|owner| format_role((owner, "*"))).collect());
             self.set("keycloak_roles", list);
         }
         let mut by_scope = BTreeMap::new();
         for scope in context.scopes.assigned_to(client) {
             let Some(roles) = context.scopes.scope_roles.get(&*scope.definition.name) else { continue };
-            let roles = graph.expand(roles.iter().copied());
+            let roles = graph.expand_composites(roles.iter().copied());
             if roles.iter().any(|role| hidden.contains(role) || !graph.is_representable(*role)) {
                 let message = format!("a renamed or invalid role no longer grants the scope {}", scope.name());
-                self.verdict.add(Difference::claim(ANY_CLAIM, ALL_TOKENS, &message, "review keycloak_scope_roles"));
+                self.verdict.add_difference(Difference::for_claim(
+                    ANY_CLAIM,
+                    ALL_TOKENS,
+                    &message,
+                    "review keycloak_scope_roles",
+                ));
             }
             by_scope.insert(scope.name(), self.role_list(&(&roles - hidden), Vec::new()));
             visible.iter_mut().for_each(|visible| visible.extend(&roles));
@@ -169,10 +186,15 @@ impl<'a> Converter<'a, '_> {
 
     fn role_list(&mut self, roles: &RoleSet<'_>, wildcards: Vec<String>) -> Vec<String> {
         let roles = roles.iter().copied().filter(|role| self.context.roles.is_representable(*role));
-        let mut list = Vec::from_iter(roles.map(entry).chain(wildcards));
+        let mut list = Vec::from_iter(roles.map(format_role).chain(wildcards));
         if list.len() > MAX_VALUES {
             let message = format!("only the first {MAX_VALUES} roles of a list are imported");
-            self.verdict.add(Difference::claim(ANY_CLAIM, ALL_TOKENS, &message, "assign fewer roles to the client"));
+            self.verdict.add_difference(Difference::for_claim(
+                ANY_CLAIM,
+                ALL_TOKENS,
+                &message,
+                "assign fewer roles to the client",
+            ));
             list.truncate(MAX_VALUES);
         }
         list
@@ -182,14 +204,14 @@ impl<'a> Converter<'a, '_> {
         let (Some(account), context, mapped) = (self.account, self.context, self.mapped) else { return };
         let roles = context.effective_roles(account);
         if roles.iter().any(|role| context.roles.administers_keycloak(*role)) {
-            self.differs("Keycloak's admin API is not available to the service account", "use an API token");
+            self.add_difference("Keycloak's admin API is not available to the service account", "use an API token");
         }
         let list = self.role_list(&roles, Vec::new());
         self.set("keycloak_service_roles", list);
-        let fields = mapped.subject.into_iter().chain([Field::Property("id")]);
+        let fields = mapped.subject.into_iter().chain([UserField::Property("id")]);
         match fields.flat_map(|field| field.values_for(account)).next() {
             Some(subject) => self.set("service_subject", subject),
-            None => self.note("the file has no ID for the service account, so its sub is the client ID"),
+            None => self.add_note("the file has no ID for the service account, so its sub is the client ID"),
         }
         let mut attributes = Attributes::new();
         // If two mappings read one attribute, the one that does not aggregate decides, so that neither gains a value.
@@ -199,11 +221,12 @@ impl<'a> Converter<'a, '_> {
             let stored = attributes.entry(name).or_insert_with(|| values.clone());
             if BTreeSet::from_iter(stored.iter()) != BTreeSet::from_iter(&values) {
                 let message = "the service account lacks the values of its groups";
-                self.verdict.add(mapping.differs(message, "add a mapping of another service attribute"));
+                self.verdict
+                    .add_difference(mapping.to_difference(message, "add a mapping of another service attribute"));
             }
         }
-        self.report.facts.inspect(context, account, &self.verdict.location);
-        if let Some(attributes) = limited(attributes, &self.verdict.location, self.report) {
+        self.report.facts.inspect_user(context, account, &self.verdict.location);
+        if let Some(attributes) = apply_limits(attributes, &self.verdict.location, self.report) {
             self.set("service_attributes", json!(attributes));
         }
     }
@@ -211,29 +234,32 @@ impl<'a> Converter<'a, '_> {
     /// The service attribute that a mapping reads, unless the node's default is the same.
     fn service_values(&self, account: &User, mapping: &Mapping<'_>) -> Option<(String, Vec<String>)> {
         let (groups, id) = (self.context.groups, &self.client.client_id);
-        if mapping.source == Origin::Groups {
-            return Some(("groups".into(), groups.direct(account).iter().map(|group| group.path.clone()).collect()));
+        if mapping.source == MappingSource::Groups {
+            return Some((
+                "groups".into(),
+                groups.direct_groups(account).iter().map(|group| group.path.clone()).collect(),
+            ));
         }
         let from = mapping.from.as_deref()?;
         let values = match (mapping.source, from) {
-            (Origin::Attribute, SERVICE_CLIENT_ID) => vec![id.clone()],
-            (Origin::Attribute, _) => {
+            (MappingSource::Attribute, SERVICE_CLIENT_ID) => vec![id.clone()],
+            (MappingSource::Attribute, _) => {
                 let field = mapping.field?;
-                let inherited = groups.effective(account).into_iter().map(|group| group.values(field));
+                let inherited = groups.effective_groups(account).into_iter().map(|group| group.field_values(field));
                 let mut lists = std::iter::once(field.values_for(account)).chain(inherited);
                 match mapping.aggregate {
                     Some(_) => Vec::from_iter(BTreeSet::from_iter(lists.flatten())),
                     None => lists.find(|values| !values.is_empty())?,
                 }
             }
-            (Origin::Property, "username") => {
+            (MappingSource::Property, "username") => {
                 let id = self.context.options.import.map_apps.get(id).unwrap_or(id);
                 let default = format!("service-account-{}", id.to_lowercase());
                 Some(mapping.field?.values_for(account)).filter(|names| *names != [default])?
             }
-            (Origin::Property, "email_verified") => vec![account.email_verified.filter(|it| *it)?.to_string()],
-            (Origin::Property, _) => {
-                let value = profile(account).remove(from)?;
+            (MappingSource::Property, "email_verified") => vec![account.email_verified.filter(|it| *it)?.to_string()],
+            (MappingSource::Property, _) => {
+                let value = convert_profile(account).remove(from)?;
                 vec![value.as_str().map_or_else(|| value.to_string(), str::to_owned)]
             }
             _ => return None,

@@ -1,32 +1,33 @@
-//! What changes for each client, as the plan reports it.
+//! Describes how each imported app will behave differently from its Keycloak client. The import plan reports these
+//! differences.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
 
-pub(super) const ID: &str = "id_token";
-pub(super) const ACCESS: &str = "access_token";
+pub(super) const ID_TOKEN: &str = "id_token";
+pub(super) const ACCESS_TOKEN: &str = "access_token";
 pub(super) const USERINFO: &str = "userinfo";
 pub(super) const INTROSPECTION: &str = "introspection";
-pub(super) const ALL_TOKENS: [&str; 4] = [ID, ACCESS, USERINFO, INTROSPECTION];
+pub(super) const ALL_TOKENS: [&str; 4] = [ID_TOKEN, ACCESS_TOKEN, USERINFO, INTROSPECTION];
 /// The claim of a difference that can affect any claim.
 pub(super) const ANY_CLAIM: &str = "*";
 pub(super) const CHECK_UNUSED: &str = "check that the app does not depend on it";
 
 /// Tokens and responses, named as in the `targets` of a claim mapping.
-pub(super) type Tokens = BTreeSet<&'static str>;
+pub(super) type TokenTargets = BTreeSet<&'static str>;
 
 /// How the imported apps compare with Keycloak's clients.
 #[derive(Clone, Debug, Serialize)]
-pub struct Comparison {
+pub struct RealmComparison {
     /// A verdict for each client that is not built in or skipped.
-    pub verdicts: Vec<Verdict>,
+    pub verdicts: Vec<AppComparison>,
     /// The differences that all apps have.
     pub common_differences: Vec<Difference>,
 }
 
-impl Comparison {
+impl RealmComparison {
     /// Keeps only the apps with differences in claims, and only those differences, because a repair concerns no others.
     pub fn retain_claims(&mut self) {
         self.verdicts.retain_mut(|verdict| {
@@ -38,21 +39,21 @@ impl Comparison {
 
 /// How an app compares with its Keycloak client.
 #[derive(Clone, Debug, Serialize)]
-pub struct Verdict {
+pub struct AppComparison {
     /// The client ID in Keycloak.
     pub client_id: String,
     /// Where the client is in its file.
     pub location: String,
     /// The summary.
-    pub verdict: Outcome,
+    pub verdict: ComparisonOutcome,
     /// What changes, apart from the differences that all apps have.
     pub differences: Vec<Difference>,
 }
 
-/// The summary of a [`Verdict`].
+/// The summary of a [`AppComparison`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+pub enum ComparisonOutcome {
     /// The app has no difference of its own.
     Unchanged,
     /// The app has at least one difference.
@@ -69,18 +70,18 @@ pub struct Difference {
     /// The top-level claim, or `*` if it is unknown.
     pub claim: Option<String>,
     /// The tokens and responses in which the claim differs.
-    pub tokens: Tokens,
+    pub tokens: TokenTargets,
     /// What differs.
     pub message: String,
     /// What to do about it.
     pub remedy: String,
 }
 
-impl Verdict {
+impl AppComparison {
     /// Adds a difference, unless it is listed.
-    pub(super) fn add(&mut self, difference: Difference) {
-        if self.verdict == Outcome::Unchanged {
-            self.verdict = Outcome::Changed;
+    pub(super) fn add_difference(&mut self, difference: Difference) {
+        if self.verdict == ComparisonOutcome::Unchanged {
+            self.verdict = ComparisonOutcome::Changed;
         }
         if !self.differences.contains(&difference) {
             self.differences.push(difference);
@@ -89,23 +90,23 @@ impl Verdict {
 }
 
 impl Difference {
-    pub(super) fn setting(message: &str, remedy: &str) -> Self {
+    pub(super) fn for_setting(message: &str, remedy: &str) -> Self {
         Difference {
             kind: "setting",
             claim: None,
-            tokens: Tokens::new(),
+            tokens: TokenTargets::new(),
             message: message.into(),
             remedy: remedy.into(),
         }
     }
 
-    pub(super) fn claim(claim: &str, tokens: impl Into<Tokens>, message: &str, remedy: &str) -> Self {
-        let mut tokens: Tokens = tokens.into();
+    pub(super) fn for_claim(claim: &str, tokens: impl Into<TokenTargets>, message: &str, remedy: &str) -> Self {
+        let mut tokens: TokenTargets = tokens.into();
         // Introspection repeats these claims of the access token.
-        if matches!(claim, "aud" | "scope" | "sub") && tokens.contains(ACCESS) {
+        if matches!(claim, "aud" | "scope" | "sub") && tokens.contains(ACCESS_TOKEN) {
             tokens.insert(INTROSPECTION);
         }
-        Difference { kind: "claim", claim: Some(claim.into()), tokens, ..Difference::setting(message, remedy) }
+        Difference { kind: "claim", claim: Some(claim.into()), tokens, ..Difference::for_setting(message, remedy) }
     }
 }
 
@@ -120,17 +121,22 @@ impl fmt::Display for Difference {
 }
 
 /// The differences between the two servers, which do not depend on a client's settings.
-pub(super) fn common() -> Vec<Difference> {
+pub(super) fn server_differences() -> Vec<Difference> {
     let (unused, of_service) = ("check that no app depends on it", "not sent for service accounts");
     vec![
-        Difference::claim("acr", [ID, ACCESS, INTROSPECTION], "Keycloak's levels are not sent", unused),
-        Difference::claim("jti", [ID], "not sent", unused),
-        Difference::claim("at_hash", [ID], "not sent", unused),
-        Difference::claim("sid", [ACCESS, INTROSPECTION], of_service, unused),
-        Difference::claim("clientHost", [ACCESS, INTROSPECTION], of_service, unused),
-        Difference::claim("clientAddress", [ACCESS, INTROSPECTION], of_service, unused),
-        Difference::setting("service accounts get no ID token and no userinfo", "read the access token"),
-        Difference::setting(
+        Difference::for_claim(
+            "acr",
+            [ID_TOKEN, ACCESS_TOKEN, INTROSPECTION],
+            "Keycloak's levels are not sent",
+            unused,
+        ),
+        Difference::for_claim("jti", [ID_TOKEN], "not sent", unused),
+        Difference::for_claim("at_hash", [ID_TOKEN], "not sent", unused),
+        Difference::for_claim("sid", [ACCESS_TOKEN, INTROSPECTION], of_service, unused),
+        Difference::for_claim("clientHost", [ACCESS_TOKEN, INTROSPECTION], of_service, unused),
+        Difference::for_claim("clientAddress", [ACCESS_TOKEN, INTROSPECTION], of_service, unused),
+        Difference::for_setting("service accounts get no ID token and no userinfo", "read the access token"),
+        Difference::for_setting(
             "protocol claims, such as sub, client_id, auth_time, amr and session_state, are sent without a mapper",
             "check that apps ignore claims that they do not know",
         ),

@@ -28,7 +28,7 @@ impl Dn {
     }
 
     /// The attribute and the value that name the entry.
-    pub(super) fn first(&self) -> Option<(&str, &str)> {
+    pub(super) fn first_rdn(&self) -> Option<(&str, &str)> {
         self.parts.first().map(|(attribute, value)| (attribute.as_str(), value.as_str()))
     }
 

@@ -8,13 +8,13 @@ use base64::engine::general_purpose::STANDARD;
 use symbolon_api::import::Note;
 use zeroize::Zeroizing;
 
-use crate::note;
+use crate::note_at;
 
 /// Large attributes that are never imported, so their values may be anywhere.
-const SKIPPED: [&str; 5] = ["jpegphoto", "thumbnailphoto", "photo", "usercertificate", "audio"];
+const SKIPPED_ATTRIBUTES: [&str; 5] = ["jpegphoto", "thumbnailphoto", "photo", "usercertificate", "audio"];
 /// What `ldapsearch` prints between entries, besides `result`.
-const TRAILERS: [&str; 7] = ["version", "search", "ref", "control", "pagedresults", "text", "matcheddn"];
-const INCOMPLETE: &str = "the search did not complete, so users or groups are missing: export again with slapcat, or \
+const SEARCH_METADATA_KEYS: [&str; 7] = ["version", "search", "ref", "control", "pagedresults", "text", "matcheddn"];
+const INCOMPLETE_SEARCH_ERROR: &str = "the search did not complete, so users or groups are missing: export again with slapcat, or \
                           with paging (ldapsearch -E pr=500/noprompt)";
 
 /// A directory entry.
@@ -40,34 +40,34 @@ impl Entry {
     }
 
     /// The values that are text and not empty.
-    pub(super) fn texts(&self, name: &str) -> impl Iterator<Item = &str> {
+    pub(super) fn text_values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.values(name)
             .filter_map(|value| str::from_utf8(value).ok())
             .map(str::trim)
             .filter(|text| !text.is_empty())
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
-        self.texts(name).next()
+    pub(super) fn first_text(&self, name: &str) -> Option<&str> {
+        self.text_values(name).next()
     }
 
     /// The description, on one line.
     pub(super) fn description(&self) -> Option<String> {
-        self.text("description").map(|text| text.split_whitespace().collect::<Vec<_>>().join(" "))
+        self.first_text("description").map(|text| text.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn has_attribute(&self, name: &str) -> bool {
         self.values(name).next().is_some()
     }
 
     /// Whether the attribute has one of these values, in any case.
     pub(super) fn has_any(&self, name: &str, values: &[&str]) -> bool {
-        self.texts(name).any(|text| values.iter().any(|value| text.eq_ignore_ascii_case(value)))
+        self.text_values(name).any(|text| values.iter().any(|value| text.eq_ignore_ascii_case(value)))
     }
 }
 
 /// The entries of a file. An entry with an error yields that error only.
-pub(super) struct Entries<'a, I: Iterator<Item = &'a str>> {
+pub(super) struct EntryReader<'a, I: Iterator<Item = &'a str>> {
     file: &'a str,
     lines: Peekable<I>,
     line_number: usize,
@@ -75,13 +75,13 @@ pub(super) struct Entries<'a, I: Iterator<Item = &'a str>> {
     awaits_result: bool,
 }
 
-impl<'a, I: Iterator<Item = &'a str>> Entries<'a, I> {
+impl<'a, I: Iterator<Item = &'a str>> EntryReader<'a, I> {
     pub(super) fn new(file: &'a str, lines: I) -> Self {
-        Entries { file, lines: lines.peekable(), line_number: 0, awaits_result: false }
+        EntryReader { file, lines: lines.peekable(), line_number: 0, awaits_result: false }
     }
 
     /// The next line with its continuation lines, and its number.
-    fn unfold(&mut self) -> Option<(usize, Cow<'a, str>)> {
+    fn next_unfolded_line(&mut self) -> Option<(usize, Cow<'a, str>)> {
         let mut line = Cow::Borrowed(self.lines.next()?.trim_start_matches('\u{feff}'));
         self.line_number += 1;
         let number = self.line_number;
@@ -96,7 +96,7 @@ impl<'a, I: Iterator<Item = &'a str>> Entries<'a, I> {
     fn next_in_record(&mut self) -> Option<(usize, Cow<'a, str>)> {
         let next = self.lines.peek()?.trim_start_matches('\u{feff}');
         let is_dn = next.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("dn:"));
-        if is_dn || next.trim().is_empty() { None } else { self.unfold() }
+        if is_dn || next.trim().is_empty() { None } else { self.next_unfolded_line() }
     }
 
     fn location(&self, line: usize) -> String {
@@ -105,10 +105,10 @@ impl<'a, I: Iterator<Item = &'a str>> Entries<'a, I> {
 
     fn read_entry(&mut self, line: usize, dn: &[u8]) -> Result<Entry, Note> {
         let location = self.location(line);
-        let dn = str::from_utf8(dn).map_err(|_| note(&location, "the DN is not valid UTF-8: export it again"))?;
+        let dn = str::from_utf8(dn).map_err(|_| note_at(&location, "the DN is not valid UTF-8: export it again"))?;
         let mut attributes = Vec::new();
         while let Some((number, line)) = self.next_in_record() {
-            attributes.extend(self.read_line(&line).map_err(|message| note(self.location(number), message))?);
+            attributes.extend(self.read_line(&line).map_err(|message| note_at(self.location(number), message))?);
         }
         attributes.sort_by_key(|attribute| attribute.has_options);
         Ok(Entry { location, dn: dn.to_owned(), attributes })
@@ -118,13 +118,13 @@ impl<'a, I: Iterator<Item = &'a str>> Entries<'a, I> {
     fn read_line(&mut self, line: &str) -> Result<Option<Attribute>, &'static str> {
         if is_search_error(line) {
             self.awaits_result = false;
-            return Err(INCOMPLETE);
+            return Err(INCOMPLETE_SEARCH_ERROR);
         }
         match line.trim() {
             "# extended LDIF" => self.awaits_result = true,
             "" | "-" => {}
             _ if line.starts_with('#') => {}
-            _ => return attribute(line),
+            _ => return parse_attribute(line),
         }
         Ok(None)
     }
@@ -134,33 +134,33 @@ impl<'a, I: Iterator<Item = &'a str>> Entries<'a, I> {
         let message = match self.read_line(line) {
             Ok(None) => return Ok(None),
             Ok(Some(found)) if found.name == "dn" => return self.read_entry(number, &found.value).map(Some),
-            Ok(Some(found)) if TRAILERS.contains(&found.name.as_str()) => return Ok(None),
+            Ok(Some(found)) if SEARCH_METADATA_KEYS.contains(&found.name.as_str()) => return Ok(None),
             Ok(Some(found)) if found.name == "result" => {
                 self.awaits_result = false;
                 if found.value.starts_with(b"0") {
                     return Ok(None);
                 }
-                INCOMPLETE
+                INCOMPLETE_SEARCH_ERROR
             }
             Ok(Some(_)) => "this entry does not start with dn: add its DN, or remove the empty line before it",
             Err(message) => message,
         };
-        Err(note(self.location(number), message))
+        Err(note_at(self.location(number), message))
     }
 }
 
-impl<'a, I: Iterator<Item = &'a str>> Iterator for Entries<'a, I> {
+impl<'a, I: Iterator<Item = &'a str>> Iterator for EntryReader<'a, I> {
     type Item = Result<Entry, Note>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while let Some((number, line)) = self.unfold() {
+        while let Some((number, line)) = self.next_unfolded_line() {
             if let Some(result) = self.read_record(number, &line).transpose() {
                 while result.is_err() && self.next_in_record().is_some() {}
                 return Some(result);
             }
         }
         let message = "the file ends before the result of the search, so it is incomplete: export it again";
-        std::mem::take(&mut self.awaits_result).then(|| Err(note(self.location(self.line_number), message)))
+        std::mem::take(&mut self.awaits_result).then(|| Err(note_at(self.location(self.line_number), message)))
     }
 }
 
@@ -172,7 +172,7 @@ fn is_search_error(line: &str) -> bool {
         .any(|limit| line.strip_prefix(limit).is_some_and(|rest| rest.starts_with(" limit exceeded")))
 }
 
-fn attribute(line: &str) -> Result<Option<Attribute>, &'static str> {
+fn parse_attribute(line: &str) -> Result<Option<Attribute>, &'static str> {
     const MALFORMED: &str = "this line is not of the form ATTRIBUTE: VALUE; a continued line must start with a space";
     let (description, rest) = line.split_once(':').ok_or(MALFORMED)?;
     let description = description.trim_end().to_ascii_lowercase();
@@ -180,7 +180,7 @@ fn attribute(line: &str) -> Result<Option<Attribute>, &'static str> {
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)) {
         return Err(MALFORMED);
     }
-    if SKIPPED.contains(&name) {
+    if SKIPPED_ATTRIBUTES.contains(&name) {
         return Ok(None);
     }
     let value = match rest.split_at_checked(1) {

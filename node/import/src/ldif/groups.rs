@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::dn::Dn;
 use super::entry::Entry;
 use crate::collect::Collector;
-use crate::note;
+use crate::note_at;
 
 const GROUP_CLASSES: [&str; 7] =
     ["groupOfNames", "groupOfUniqueNames", "groupOfMembers", "posixGroup", "group", "ipaUserGroup", "groupOfURLs"];
@@ -16,17 +16,17 @@ pub(super) const MAX_MEMBERSHIPS: usize = 10_000_000;
 /// A membership counts once more for each this many bytes of its group's name.
 pub(super) const NAME_BYTES_PER_MEMBERSHIP: usize = 64;
 /// How the DNs of the administrator groups of Active Directory, FreeIPA and lldap start.
-const ADMINISTRATORS: [&str; 3] =
+const ADMIN_GROUP_PREFIXES: [&str; 3] =
     ["cn=domain admins,cn=users,dc=", "cn=admins,cn=groups,cn=accounts,dc=", "cn=lldap_admin,ou=groups,dc="];
 
 /// All groups, and the references between users and groups. Entries may refer to later ones.
 #[derive(Default)]
-pub(super) struct Groups {
+pub(super) struct GroupResolver {
     groups: Vec<Group>,
     /// The position in `groups`, by normalized DN.
     positions: BTreeMap<String, usize>,
     /// The users, in the order of the result.
-    users: Vec<Member>,
+    users: Vec<UserMemberships>,
     /// The groups for each `gidNumber` and each security identifier.
     by_id: BTreeMap<PrimaryId, Vec<usize>>,
     /// The groups for each lowercase `memberUid`.
@@ -50,7 +50,7 @@ struct Group {
     parents: Vec<usize>,
 }
 
-struct Member {
+struct UserMemberships {
     uid: String,
     primary: Vec<PrimaryId>,
     groups: Vec<usize>,
@@ -63,24 +63,24 @@ enum PrimaryId {
 }
 
 pub(super) fn is_group(entry: &Entry) -> bool {
-    match entry.has("objectclass") {
+    match entry.has_attribute("objectclass") {
         // FreeIPA manages a private group for every user.
         true => entry.has_any("objectclass", &GROUP_CLASSES) && !entry.has_any("objectclass", &["mepManagedEntry"]),
-        false => ["member", "uniquemember", "memberuid"].iter().any(|attribute| entry.has(attribute)),
+        false => ["member", "uniquemember", "memberuid"].iter().any(|attribute| entry.has_attribute(attribute)),
     }
 }
 
-impl Groups {
+impl GroupResolver {
     /// The position of the group with this DN, which is added if it is new.
-    fn position(&mut self, dn: Dn, location: &str) -> usize {
+    fn find_or_add_group(&mut self, dn: Dn, location: &str) -> usize {
         if let Some(position) = self.positions.get(&dn.key) {
             return *position;
         }
         self.groups.push(Group {
             location: location.to_owned(),
-            name: dn.first().map(|(_, value)| value.to_owned()).unwrap_or_default(),
+            name: dn.first_rdn().map(|(_, value)| value.to_owned()).unwrap_or_default(),
             path: dn.path(),
-            is_for_administrators: ADMINISTRATORS.iter().any(|start| dn.key.starts_with(start)),
+            is_for_administrators: ADMIN_GROUP_PREFIXES.iter().any(|start| dn.key.starts_with(start)),
             ..Group::default()
         });
         self.positions.insert(dn.key, self.groups.len() - 1);
@@ -90,20 +90,20 @@ impl Groups {
     fn member_of(&mut self, entry: &Entry) -> Vec<usize> {
         // FreeIPA also lists its access rules, whose DNs start with `ipaUniqueID`.
         let is_group =
-            |dn: &Dn| !dn.is_freeipa_internal() && dn.first().is_some_and(|(name, _)| name != "ipauniqueid");
-        let dns = entry.texts("memberof").filter_map(Dn::parse).filter(is_group);
-        dns.map(|dn| self.position(dn, &entry.location)).collect()
+            |dn: &Dn| !dn.is_freeipa_internal() && dn.first_rdn().is_some_and(|(name, _)| name != "ipauniqueid");
+        let dns = entry.text_values("memberof").filter_map(Dn::parse).filter(is_group);
+        dns.map(|dn| self.find_or_add_group(dn, &entry.location)).collect()
     }
 
-    pub(super) fn add(&mut self, entry: &Entry, dn: Dn, collector: &mut Collector) -> Result<(), String> {
-        let is_named_by_cn = dn.first().is_some_and(|(attribute, _)| attribute == "cn");
-        let (position, parents) = (self.position(dn, &entry.location), self.member_of(entry));
+    pub(super) fn add_group(&mut self, entry: &Entry, dn: Dn, collector: &mut Collector) -> Result<(), String> {
+        let is_named_by_cn = dn.first_rdn().is_some_and(|(attribute, _)| attribute == "cn");
+        let (position, parents) = (self.find_or_add_group(dn, &entry.location), self.member_of(entry));
         let group = &mut self.groups[position];
         if std::mem::replace(&mut group.has_entry, true) {
             return Err(format!("this entry has the same DN as the one at {}: remove one of them", group.location));
         }
         let same = |name: &&str| !is_named_by_cn || name.eq_ignore_ascii_case(&group.name);
-        if let Some(name) = entry.texts("cn").find(same) {
+        if let Some(name) = entry.text_values("cn").find(same) {
             group.name = name.to_owned();
         }
         group.location.clone_from(&entry.location);
@@ -111,36 +111,37 @@ impl Groups {
         group.is_built_in = entry.has_any("iscriticalsystemobject", &["true"]);
         group.parents = parents;
         // A uniqueMember value may end with an identifier such as `#'0101'B`.
-        let unique = entry.texts("uniquemember").map(|value| value.rsplit_once("#'").map_or(value, |(dn, _)| dn));
-        for member in entry.texts("member").chain(unique) {
+        let unique =
+            entry.text_values("uniquemember").map(|value| value.rsplit_once("#'").map_or(value, |(dn, _)| dn));
+        for member in entry.text_values("member").chain(unique) {
             group.members.push(Dn::parse(member).ok_or("a member's DN is not valid (RFC 4514): correct it")?.key);
         }
-        for uid in entry.texts("memberuid") {
+        for uid in entry.text_values("memberuid") {
             self.by_member_uid.entry(uid.to_lowercase()).or_default().push(position);
         }
-        let posix = entry.text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
+        let posix = entry.first_text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
         let windows = entry.values("objectsid").next().map(|id| PrimaryId::Windows(id.to_vec()));
         posix.into_iter().chain(windows).for_each(|id| self.by_id.entry(id).or_default().push(position));
-        if entry.has("memberurl") {
+        if entry.has_attribute("memberurl") {
             let message = "memberURL is not evaluated: only the members that the file lists are imported";
-            collector.note(&entry.location, message);
+            collector.add_note(&entry.location, message);
         }
         Ok(())
     }
 
     pub(super) fn add_user(&mut self, entry: &Entry, name: &str) {
-        let posix = entry.text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
+        let posix = entry.first_text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
         // The primary group's security identifier is the user's, with `primaryGroupID` as its last four bytes.
         let domain = entry.values("objectsid").next().and_then(<[u8]>::split_last_chunk::<4>);
-        let id = entry.text("primarygroupid").and_then(|id| id.parse::<u32>().ok());
+        let id = entry.first_text("primarygroupid").and_then(|id| id.parse::<u32>().ok());
         let windows =
             domain.zip(id).map(|((domain, _), id)| PrimaryId::Windows([domain, &id.to_le_bytes()].concat()));
-        let (uid, groups) = (entry.text("uid").unwrap_or(name).to_lowercase(), self.member_of(entry));
-        self.users.push(Member { uid, primary: posix.into_iter().chain(windows).collect(), groups });
+        let (uid, groups) = (entry.first_text("uid").unwrap_or(name).to_lowercase(), self.member_of(entry));
+        self.users.push(UserMemberships { uid, primary: posix.into_iter().chain(windows).collect(), groups });
     }
 
     /// Adds the groups to the result, and to its users, whose positions `users` has by normalized DN.
-    pub(super) fn assign(mut self, users: &BTreeMap<String, usize>, collector: &mut Collector) {
+    pub(super) fn assign_groups(mut self, users: &BTreeMap<String, usize>, collector: &mut Collector) {
         self.resolve_members(users, collector);
         self.make_names_unique(collector);
         let mut last_member = vec![None; self.groups.len()];
@@ -155,7 +156,7 @@ impl Groups {
                 memberships += 1 + group.name.len() / NAME_BYTES_PER_MEMBERSHIP;
                 if memberships > MAX_MEMBERSHIPS {
                     let message = format!("there are more than {MAX_MEMBERSHIPS} memberships: export fewer groups");
-                    return collector.stop(note(&group.location, message));
+                    return collector.stop_with_error(note_at(&group.location, message));
                 }
                 if last_member[next].replace(position) != Some(position) {
                     user.groups.insert(group.name.clone());
@@ -166,7 +167,7 @@ impl Groups {
         }
         for (group, member) in self.groups.iter().zip(last_member) {
             if member.is_some() || group.has_entry && !group.is_built_in {
-                collector.group(&group.location, &group.name, group.description.as_deref());
+                collector.add_group(&group.location, &group.name, group.description.as_deref());
             }
         }
     }
@@ -184,7 +185,7 @@ impl Groups {
             let group = &self.groups[position];
             if has_unknown && !group.is_built_in {
                 let location = format!("{} ({})", group.location, group.name);
-                collector.note(&location, "the group has members that are not among the imported users");
+                collector.add_note(&location, "the group has members that are not among the imported users");
             }
         }
     }
@@ -198,12 +199,12 @@ impl Groups {
             if counts[&group.name.to_lowercase()] > 1 {
                 let message =
                     format!("several groups are named \"{}\": this one becomes \"{}\"", group.name, group.path);
-                collector.note(&group.location, message);
+                collector.add_note(&group.location, message);
                 group.name.clone_from(&group.path);
             }
             if let Some(first) = locations.insert(group.name.to_lowercase(), &group.location) {
                 let message = format!("this group has the same name as the one at {first}: rename one of them");
-                collector.error(note(&group.location, message));
+                collector.add_error(note_at(&group.location, message));
             }
         }
     }

@@ -14,66 +14,66 @@ use jiff::Timestamp;
 use symbolon_api::import::Note;
 
 use self::dn::Dn;
-use self::entry::{Entries, Entry};
-use self::groups::Groups;
-use self::roles::{RoleKind, Roles};
+use self::entry::{Entry, EntryReader};
+use self::groups::GroupResolver;
+use self::roles::{RoleKind, RoleResolver};
 use crate::collect::Collector;
-use crate::{File, Parsed, note, sniff, text};
+use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 /// Reads the entries of all files, in any order. Accounts that have expired by now are disabled.
-pub fn read(files: &[File]) -> Parsed {
+pub fn read(files: &[InputFile]) -> ParseResult {
     let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
     read_at(files, i64::try_from(now).unwrap_or(Timestamp::MAX.as_second()))
 }
 
 /// Like [`read`], at a given time in seconds since 1970.
-pub fn read_at(files: &[File], now_s: i64) -> Parsed {
-    let mut directory = Directory { collector: Collector::new(files), now_s, ..Directory::default() };
+pub fn read_at(files: &[InputFile], now_s: i64) -> ParseResult {
+    let mut directory = LdifReader { collector: Collector::new(files), now_s, ..LdifReader::default() };
     for file in files {
         if directory.collector.is_stopped() {
             break;
         }
         if let Err(error) = directory.read_file(file) {
-            directory.collector.error(error);
+            directory.collector.add_error(error);
         }
     }
-    let Directory { mut collector, groups, roles, users, token_owners, .. } = directory;
+    let LdifReader { mut collector, groups, roles, users, token_owners, .. } = directory;
     if !collector.is_stopped() {
         for position in token_owners.iter().filter_map(|owner| users.get(owner)) {
             collector.source.records.users[*position].needs_link = Some(user::SECOND_FACTOR.to_owned());
         }
-        groups.assign(&users, &mut collector);
-        roles.assign(&mut collector);
+        groups.assign_groups(&users, &mut collector);
+        roles.assign_roles(&mut collector);
     }
     collector.finish(files)
 }
 
 /// The entries that were read so far.
 #[derive(Default)]
-struct Directory {
+struct LdifReader {
     collector: Collector,
     now_s: i64,
-    groups: Groups,
-    roles: Roles,
+    groups: GroupResolver,
+    roles: RoleResolver,
     /// The position of each user in the result, by normalized DN.
     users: BTreeMap<String, usize>,
     /// The normalized DNs of the users who own a FreeIPA OTP token.
     token_owners: BTreeSet<String>,
 }
 
-impl Directory {
-    fn read_file(&mut self, file: &File) -> Result<(), Note> {
+impl LdifReader {
+    fn read_file(&mut self, file: &InputFile) -> Result<(), Note> {
         if let Some(message) = sniff::binary_format(&file.bytes) {
-            return Err(note(&file.name, message));
+            return Err(note_at(&file.name, message));
         }
         let text = text::decode(file)?;
         if let Some(message) = sniff::other_format(&text, "LDIF") {
-            return Err(note(&file.name, message));
+            return Err(note_at(&file.name, message));
         }
         let before = self.collector.source.records.users.len();
-        for entry in Entries::new(&file.name, sniff::lines(&text)) {
-            if let Err(error) = entry.and_then(|entry| self.add(&entry)) {
-                self.collector.error(error);
+        for entry in EntryReader::new(&file.name, sniff::split_lines(&text)) {
+            if let Err(error) = entry.and_then(|entry| self.add_entry(&entry)) {
+                self.collector.add_error(error);
             }
             if self.collector.is_stopped() {
                 return Ok(());
@@ -87,16 +87,16 @@ impl Directory {
                 "users without entryUUID, objectGUID or ipaUniqueID get a new sub: {without_id}. If the export omitted \
                  operational attributes, it also omitted account locks: run ldapsearch with '*' '+'"
             );
-            self.collector.note(&file.name, message);
+            self.collector.add_note(&file.name, message);
         }
         Ok(())
     }
 
-    fn add(&mut self, entry: &Entry) -> Result<(), Note> {
-        let error = |message: String| note(&entry.location, message);
+    fn add_entry(&mut self, entry: &Entry) -> Result<(), Note> {
+        let error = |message: String| note_at(&entry.location, message);
         let dn =
             Dn::parse(&entry.dn).ok_or_else(|| error("the DN is not valid (RFC 4514): correct it".to_owned()))?;
-        self.token_owners.extend(entry.texts("ipatokenowner").filter_map(Dn::parse).map(|owner| owner.key));
+        self.token_owners.extend(entry.text_values("ipatokenowner").filter_map(Dn::parse).map(|owner| owner.key));
         // Exports for replication include deleted entries.
         let is_deleted = entry.has_any("objectclass", &["nsTombstone"]) || entry.has_any("isdeleted", &["true"]);
         if is_deleted || dn.is_freeipa_internal() {
@@ -106,20 +106,20 @@ impl Directory {
         if user::is_user(entry) {
             self.add_user(entry, &dn).map_err(error)
         } else if groups::is_group(entry) {
-            self.groups.add(entry, dn, &mut self.collector).map_err(error)
-        } else if let Some(kind) = RoleKind::of(entry) {
-            self.roles.add(entry, &dn, kind).map_err(error)
+            self.groups.add_group(entry, dn, &mut self.collector).map_err(error)
+        } else if let Some(kind) = RoleKind::from_entry(entry) {
+            self.roles.add_role(entry, &dn, kind).map_err(error)
         } else {
-            if entry.has("userpassword") {
+            if entry.has_attribute("userpassword") {
                 self.collector
-                    .note(&entry.location, "this entry has a password but is not a user, and is not imported");
+                    .add_note(&entry.location, "this entry has a password but is not a user, and is not imported");
             }
             Ok(())
         }
     }
 
     fn add_user(&mut self, entry: &Entry, dn: &Dn) -> Result<(), String> {
-        let Some(user) = user::convert(entry, dn, self.now_s, &mut self.collector)? else { return Ok(()) };
+        let Some(user) = user::convert_user(entry, dn, self.now_s, &mut self.collector)? else { return Ok(()) };
         let position = self.collector.source.records.users.len();
         if let Some(first) = self.users.get(&dn.key) {
             let first = &self.collector.source.records.users[*first].location;
@@ -128,7 +128,7 @@ impl Directory {
         self.roles.add_user(entry, dn, position)?;
         self.users.insert(dn.key.clone(), position);
         self.groups.add_user(entry, &user.name);
-        self.collector.user(user);
+        self.collector.add_user(user);
         Ok(())
     }
 }

@@ -8,11 +8,11 @@ use super::dn::Dn;
 use super::entry::Entry;
 use super::groups::{MAX_MEMBERSHIPS, NAME_BYTES_PER_MEMBERSHIP};
 use crate::collect::Collector;
-use crate::note;
+use crate::note_at;
 
 /// The server locks the members of these roles.
-const LOCKS: [&str; 2] = ["nsDisabledRole", "nsManagedDisabledRole"];
-const CLASSES: [(&str, RoleKind); 3] = [
+const LOCKING_ROLES: [&str; 2] = ["nsDisabledRole", "nsManagedDisabledRole"];
+const ROLE_CLASSES: [(&str, RoleKind); 3] = [
     ("nsManagedRoleDefinition", RoleKind::Managed),
     ("nsFilteredRoleDefinition", RoleKind::Filtered),
     ("nsNestedRoleDefinition", RoleKind::Nested),
@@ -27,11 +27,11 @@ pub(super) enum RoleKind {
 
 /// All roles that the files define or name.
 #[derive(Default)]
-pub(super) struct Roles {
+pub(super) struct RoleResolver {
     roles: Vec<Role>,
     /// The position in `roles`, by normalized DN.
     positions: BTreeMap<String, usize>,
-    members: Vec<Member>,
+    members: Vec<UserRoles>,
 }
 
 #[derive(Default)]
@@ -51,7 +51,7 @@ struct Role {
     children: Vec<usize>,
 }
 
-struct Member {
+struct UserRoles {
     /// The user's position in the result.
     position: usize,
     dn: String,
@@ -60,8 +60,8 @@ struct Member {
 }
 
 impl RoleKind {
-    pub(super) fn of(entry: &Entry) -> Option<RoleKind> {
-        CLASSES.into_iter().find(|(class, _)| entry.has_any("objectclass", &[class])).map(|(_, kind)| kind)
+    pub(super) fn from_entry(entry: &Entry) -> Option<RoleKind> {
+        ROLE_CLASSES.into_iter().find(|(class, _)| entry.has_any("objectclass", &[class])).map(|(_, kind)| kind)
     }
 }
 
@@ -71,37 +71,37 @@ impl Role {
     }
 }
 
-impl Roles {
-    fn position(&mut self, dn: &Dn, location: &str) -> usize {
+impl RoleResolver {
+    fn find_or_add_role(&mut self, dn: &Dn, location: &str) -> usize {
         *self.positions.entry(dn.key.clone()).or_insert_with(|| {
-            let name = dn.first().map_or("", |(_, value)| value);
+            let name = dn.first_rdn().map_or("", |(_, value)| value);
             self.roles.push(Role {
                 location: location.to_owned(),
                 name: name.to_owned(),
                 path: dn.path(),
                 scope: dn.key.find(',').map_or("", |at| &dn.key[at..]).to_owned(),
-                is_lock: LOCKS.iter().any(|lock| name.eq_ignore_ascii_case(lock)),
+                is_lock: LOCKING_ROLES.iter().any(|lock| name.eq_ignore_ascii_case(lock)),
                 ..Role::default()
             });
             self.roles.len() - 1
         })
     }
 
-    fn named_by(&mut self, entry: &Entry, attribute: &str) -> Result<Vec<usize>, String> {
-        entry.texts(attribute).map(|dn| Ok(self.position(&parse(dn)?, &entry.location))).collect()
+    fn referenced_roles(&mut self, entry: &Entry, attribute: &str) -> Result<Vec<usize>, String> {
+        entry.text_values(attribute).map(|dn| Ok(self.find_or_add_role(&parse(dn)?, &entry.location))).collect()
     }
 
-    pub(super) fn add(&mut self, entry: &Entry, dn: &Dn, kind: RoleKind) -> Result<(), String> {
-        let position = self.position(dn, &entry.location);
-        let children = if kind == RoleKind::Nested { self.named_by(entry, "nsroledn")? } else { Vec::new() };
+    pub(super) fn add_role(&mut self, entry: &Entry, dn: &Dn, kind: RoleKind) -> Result<(), String> {
+        let position = self.find_or_add_role(dn, &entry.location);
+        let children = if kind == RoleKind::Nested { self.referenced_roles(entry, "nsroledn")? } else { Vec::new() };
         children.iter().for_each(|child| self.roles[*child].parents.push(position));
         let role = &mut self.roles[position];
         if role.kind.replace(kind).is_some() {
             return Err(format!("this entry has the same DN as the one at {}: remove one of them", role.location));
         }
         // References may spell the name in another case.
-        role.name = dn.first().map_or("", |(_, value)| value).to_owned();
-        if let Some(scope) = entry.text("nsrolescopedn") {
+        role.name = dn.first_rdn().map_or("", |(_, value)| value).to_owned();
+        if let Some(scope) = entry.first_text("nsrolescopedn") {
             role.scope = format!(",{}", parse(scope)?.key);
         }
         (role.location, role.description, role.children) = (entry.location.clone(), entry.description(), children);
@@ -109,21 +109,22 @@ impl Roles {
     }
 
     pub(super) fn add_user(&mut self, entry: &Entry, dn: &Dn, position: usize) -> Result<(), String> {
-        let (assigned, computed) = (self.named_by(entry, "nsroledn")?, self.named_by(entry, "nsrole")?);
+        let (assigned, computed) =
+            (self.referenced_roles(entry, "nsroledn")?, self.referenced_roles(entry, "nsrole")?);
         computed.iter().for_each(|role| self.roles[*role].is_computed = true);
         if !assigned.is_empty() || !computed.is_empty() {
-            self.members.push(Member { position, dn: format!(",{}", dn.key), assigned, computed });
+            self.members.push(UserRoles { position, dn: format!(",{}", dn.key), assigned, computed });
         }
         Ok(())
     }
 
     /// Adds the roles to the result, which already has the groups.
-    pub(super) fn assign(mut self, collector: &mut Collector) {
-        let locked = self.locked();
+    pub(super) fn assign_roles(mut self, collector: &mut Collector) {
+        let locked = self.locked_roles();
         self.report_unknown_members(&locked, collector);
         self.add_groups(collector);
         let mut memberships = 0;
-        for Member { position, dn, assigned, computed } in &self.members {
+        for UserRoles { position, dn, assigned, computed } in &self.members {
             let user = &mut collector.source.records.users[*position];
             user.disabled |= assigned.iter().chain(computed).any(|role| locked.contains(role));
             let is_in_scope = |role: &&usize| dn.ends_with(&self.roles[**role].scope);
@@ -139,7 +140,7 @@ impl Roles {
                 memberships += 1 + role.parents.len() + role.name.len() / NAME_BYTES_PER_MEMBERSHIP;
                 if memberships > MAX_MEMBERSHIPS {
                     let message = format!("there are more than {MAX_MEMBERSHIPS} memberships: export fewer roles");
-                    return collector.stop(note(&role.location, message));
+                    return collector.stop_with_error(note_at(&role.location, message));
                 }
                 user.groups.insert(role.name.clone());
                 pending.extend(role.parents.iter().filter(is_in_scope));
@@ -148,7 +149,7 @@ impl Roles {
     }
 
     /// The locks, and the roles that are nested in them.
-    fn locked(&self) -> BTreeSet<usize> {
+    fn locked_roles(&self) -> BTreeSet<usize> {
         let mut pending: Vec<usize> = (0..self.roles.len()).filter(|role| self.roles[*role].is_lock).collect();
         let mut locked = BTreeSet::new();
         while let Some(next) = pending.pop() {
@@ -168,14 +169,16 @@ impl Roles {
                 Some(RoleKind::Filtered) if has_computed_roles => {}
                 Some(RoleKind::Filtered) if locked.contains(&position) => {
                     let problem = "this role locks its members, but nsRoleFilter is not evaluated";
-                    collector.error(note(location, format!("{problem}: {REMEDY}")));
+                    collector.add_error(note_at(location, format!("{problem}: {REMEDY}")));
                 }
                 Some(RoleKind::Filtered) => {
-                    collector
-                        .note(&location, format!("nsRoleFilter is not evaluated, so the group is empty: {REMEDY}"));
+                    collector.add_note(
+                        &location,
+                        format!("nsRoleFilter is not evaluated, so the group is empty: {REMEDY}"),
+                    );
                 }
                 None if !role.is_lock => {
-                    collector.note(
+                    collector.add_note(
                         &location,
                         format!("the files do not define this role, so it is not imported: {REMEDY}"),
                     );
@@ -196,11 +199,13 @@ impl Roles {
                 role.name = format!("roles/{}", role.path);
                 let problem = "another role or group has the same name";
                 match counts.insert(role.name.to_lowercase(), 1) {
-                    None => collector.note(&role.location, format!("{problem}: this one becomes \"{}\"", role.name)),
-                    Some(_) => collector.error(note(&role.location, format!("{problem}: rename one of them"))),
+                    None => {
+                        collector.add_note(&role.location, format!("{problem}: this one becomes \"{}\"", role.name))
+                    }
+                    Some(_) => collector.add_error(note_at(&role.location, format!("{problem}: rename one of them"))),
                 }
             }
-            collector.group(&role.location, &role.name, role.description.as_deref());
+            collector.add_group(&role.location, &role.name, role.description.as_deref());
         }
     }
 }

@@ -3,18 +3,18 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::collect::testing::{assert_error, encodings, file, users};
+use crate::collect::testing::{assert_error, encodings, file, users_json};
 
 /// 2026-01-01.
 const NOW_S: i64 = 1_767_225_600;
 const ADA: &str = "dn: uid=ada,ou=people,dc=example\nobjectClass: inetOrgPerson\nuid: ada\n";
 
-fn parse(bytes: impl AsRef<[u8]>) -> Parsed {
+fn parse(bytes: impl AsRef<[u8]>) -> ParseResult {
     read_at(&[file("f", bytes)], NOW_S)
 }
 
 fn ada_with(lines: &str) -> Value {
-    users(parse(format!("{ADA}{lines}\n")))[0].clone()
+    users_json(parse(format!("{ADA}{lines}\n")))[0].clone()
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn syntax_of_slapcat_and_ldapsearch_is_read_in_any_encoding() {
     let expected = json!([{ "name": "zoe", "sub": "5f2c", "password_hash": "{SSHA}abc",
         "profile": { "name": "Zoë", "email": "zoe@example.org" } }]);
     for bytes in encodings(text) {
-        assert_eq!(users(parse(bytes)), expected);
+        assert_eq!(users_json(parse(bytes)), expected);
     }
 }
 
@@ -110,7 +110,7 @@ fn all_kinds_of_membership_are_resolved_across_files() {
     let parsed = read_at(&[file("groups", groups), file("people", people)], NOW_S);
     assert_eq!(parsed.as_ref().ok().unwrap().records.groups.len(), 7);
     let groups = ["eu/staff", "names", "outer", "posix", "primary", "unique"];
-    assert_eq!(users(parsed), json!([{ "name": "ada", "groups": groups }, { "name": "bob" }]));
+    assert_eq!(users_json(parsed), json!([{ "name": "ada", "groups": groups }, { "name": "bob" }]));
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn active_directory_export_has_guids_and_primary_groups_but_no_computers() {
     assert_eq!(parse(text).ok().unwrap().records.groups.len(), 2);
     let expected = json!([{ "name": "ada", "sub": "03020100-0504-0706-0809-0a0b0c0d0e0f", "administrator": true,
         "groups": ["Domain Admins", "Domain Users"] }]);
-    assert_eq!(users(parse(text)), expected);
+    assert_eq!(users_json(parse(text)), expected);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn freeipa_export_has_no_internal_entries() {
                 dn: uid=bob,cn=deleted users,cn=accounts,cn=provisioning,dc=example\nobjectClass: person\n";
     let expected =
         json!([{ "name": "ada", "sub": "1a", "groups": ["ipausers"] }, { "name": "bob", "disabled": true }]);
-    assert_eq!(users(parse(text)), expected);
+    assert_eq!(users_json(parse(text)), expected);
 }
 
 #[test]
@@ -195,14 +195,14 @@ fn roles_become_groups_only_where_the_directory_applies_them() {
     .concat();
     assert!(parse(&text).ok().unwrap().notes.iter().any(|note| note.location.contains("undefined")));
     let groups = ["HR", "computed", "outer", "roles/staff", "staff", "wide"];
-    assert_eq!(users(parse(text)), json!([{ "name": "ada", "groups": groups }]));
+    assert_eq!(users_json(parse(text)), json!([{ "name": "ada", "groups": groups }]));
 }
 
 #[test]
 fn locked_role_disables_its_members_and_is_refused_if_they_are_unknown() {
     let lock = role("nsDisabledRole", "Nested", "nsRoleDN: cn=temps,dc=example");
     let text = |kind| format!("{}{lock}\n{ADA}nsRoleDN: cn=temps,dc=example\n", role("temps", kind, ""));
-    assert_eq!(users(parse(text("Managed"))), json!([{ "name": "ada", "disabled": true, "groups": ["temps"] }]));
+    assert_eq!(users_json(parse(text("Managed"))), json!([{ "name": "ada", "disabled": true, "groups": ["temps"] }]));
     assert_error(parse(text("Filtered")), "f, line 2 (temps)", "nsRoleFilter");
 }
 

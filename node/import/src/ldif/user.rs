@@ -25,7 +25,7 @@ const USER_CLASSES: [&str; 8] = [
     "account",
 ];
 /// Each claim with its attributes, in order of preference.
-const PROFILE: [(&str, &[&str]); 5] = [
+const PROFILE_ATTRIBUTES: [(&str, &[&str]); 5] = [
     ("name", &["displayname", "cn"]),
     ("given_name", &["givenname", "gn"]),
     ("family_name", &["sn", "surname"]),
@@ -44,58 +44,64 @@ const SMARTCARD_REQUIRED: i64 = 0x4_0000;
 const SINCE_1601_S: i64 = 11_644_473_600;
 
 pub(super) fn is_user(entry: &Entry) -> bool {
-    match entry.has("objectclass") {
+    match entry.has_attribute("objectclass") {
         true => entry.has_any("objectclass", &USER_CLASSES) && !entry.has_any("objectclass", &["computer"]),
-        false => entry.has("uid") || entry.has("useraccountcontrol"),
+        false => entry.has_attribute("uid") || entry.has_attribute("useraccountcontrol"),
     }
 }
 
 /// The user, or `None` for an entry that no person can sign in with.
-pub(super) fn convert(
+pub(super) fn convert_user(
     entry: &Entry,
     dn: &Dn,
     now_s: i64,
     collector: &mut Collector,
 ) -> Result<Option<ImportedUser>, String> {
-    let flags = number(entry, "userAccountControl")?.unwrap_or(0);
+    let flags = parse_number(entry, "userAccountControl")?.unwrap_or(0);
     if flags & MACHINE_OR_TRUST_ACCOUNT != 0 || entry.has_any("samaccountname", &["krbtgt"]) {
         return Ok(None);
     }
     let Some(name) = username(entry, dn) else {
-        collector.note(&entry.location, "this entry has no uid or sAMAccountName, and is not imported");
+        collector.add_note(&entry.location, "this entry has no uid or sAMAccountName, and is not imported");
         return Ok(None);
     };
     let mut user = ImportedUser { location: entry.location.clone(), name: name.to_owned(), ..Default::default() };
-    for (claim, attributes) in PROFILE {
-        if let Some(text) = attributes.iter().find_map(|attribute| entry.text(attribute)) {
+    for (claim, attributes) in PROFILE_ATTRIBUTES {
+        if let Some(text) = attributes.iter().find_map(|attribute| entry.first_text(attribute)) {
             user.profile.insert(claim.to_owned(), text.into());
         }
     }
     complete_name(&mut user.profile);
-    user.sub = subject(entry);
+    user.sub = permanent_id(entry);
 
-    let end_s = end_s(entry)?;
+    let end_s = account_expiry_s(entry)?;
     user.disabled = flags & ACCOUNT_DISABLED != 0
-        || LOCK_FLAGS.iter().flat_map(|flag| entry.texts(flag)).any(|locked| !locked.eq_ignore_ascii_case("false"))
-        || entry.has("pwdaccountlockedtime")
-        || entry.text("sambaacctflags").is_some_and(|flags| flags.contains('D'))
+        || LOCK_FLAGS.iter().flat_map(|flag| entry.text_values(flag)).any(|locked| !locked.eq_ignore_ascii_case("false"))
+        || entry.has_attribute("pwdaccountlockedtime")
+        || entry.first_text("sambaacctflags").is_some_and(|flags| flags.contains('D'))
         // FreeIPA's staged and preserved users.
         || dn.key.contains(",cn=accounts,cn=provisioning,")
         || end_s.is_some_and(|end_s| end_s <= now_s)
-        || time(entry, "pwdStartTime")?.is_some_and(|start_s| start_s > now_s);
+        || parse_time(entry, "pwdStartTime")?.is_some_and(|start_s| start_s > now_s);
     read_password(entry, &mut user, collector);
-    if entry.texts("pwdaccountlockedtime").any(|since| since != "000001010000Z") {
-        collector.note(&named(&user), "the account is locked after failed sign-ins, and is imported as disabled");
+    if entry.text_values("pwdaccountlockedtime").any(|since| since != "000001010000Z") {
+        collector.add_note(
+            &user_location(&user),
+            "the account is locked after failed sign-ins, and is imported as disabled",
+        );
     }
     if let Some(end) = end_s.filter(|_| !user.disabled).and_then(|end_s| Timestamp::from_second(end_s).ok()) {
         let day = Offset::UTC.to_datetime(end).date();
-        collector.note(&named(&user), format!("the account's expiry is not imported: disable the user on {day}"));
+        collector.add_note(
+            &user_location(&user),
+            format!("the account's expiry is not imported: disable the user on {day}"),
+        );
     }
 
     let must_change_password = entry.has_any("pwdreset", &["true"])
-        || number(entry, "shadowLastChange")? == Some(0)
-        || time(entry, "krbPasswordExpiration")?.is_some_and(|end_s| end_s <= now_s);
-    if OTP_ATTRIBUTES.iter().any(|attribute| entry.has(attribute))
+        || parse_number(entry, "shadowLastChange")? == Some(0)
+        || parse_time(entry, "krbPasswordExpiration")?.is_some_and(|end_s| end_s <= now_s);
+    if OTP_ATTRIBUTES.iter().any(|attribute| entry.has_attribute(attribute))
         || entry.has_any("ipauserauthtype", &["otp", "radius", "pkinit", "idp", "passkey"])
         || flags & SMARTCARD_REQUIRED != 0
     {
@@ -107,19 +113,23 @@ pub(super) fn convert(
 }
 
 /// The location of a note about a user.
-fn named(user: &ImportedUser) -> String {
+fn user_location(user: &ImportedUser) -> String {
     format!("{} ({})", user.location, user.name)
 }
 
 fn username<'a>(entry: &'a Entry, dn: &'a Dn) -> Option<&'a str> {
-    let named_by = |attribute: &str| dn.first().filter(|(first, _)| *first == attribute).map(|(_, value)| value);
+    let named_by = |attribute: &str| dn.first_rdn().filter(|(first, _)| *first == attribute).map(|(_, value)| value);
     // Of several uid values, the one in the DN is the primary one.
-    let uid = || named_by("uid").or_else(|| entry.text("uid"));
-    let common_name = || named_by("cn").filter(|_| entry.has("userpassword"));
-    entry.text("samaccountname").or_else(uid).or_else(|| entry.text("userprincipalname")).or_else(common_name)
+    let uid = || named_by("uid").or_else(|| entry.first_text("uid"));
+    let common_name = || named_by("cn").filter(|_| entry.has_attribute("userpassword"));
+    entry
+        .first_text("samaccountname")
+        .or_else(uid)
+        .or_else(|| entry.first_text("userprincipalname"))
+        .or_else(common_name)
 }
 
-fn subject(entry: &Entry) -> Option<String> {
+fn permanent_id(entry: &Entry) -> Option<String> {
     if let Some(guid) = entry.values("objectguid").find(|guid| guid.len() == 16) {
         // Windows shows the first three fields in little-endian order (MS-DTYP, section 2.3.4).
         let hex = HEXLOWER.encode(&[3, 2, 1, 0, 5, 4, 7, 6, 8, 9, 10, 11, 12, 13, 14, 15].map(|at| guid[at]));
@@ -127,23 +137,24 @@ fn subject(entry: &Entry) -> Option<String> {
     }
     ["objectguid", "ipauniqueid", "entryuuid", "nsuniqueid"]
         .iter()
-        .find_map(|name| entry.text(name))
+        .find_map(|name| entry.first_text(name))
         .map(str::to_owned)
 }
 
 fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut Collector) {
     let values: Vec<&str> = entry.values("userpassword").filter_map(|value| str::from_utf8(value).ok()).collect();
     let is_otp = |(scheme, _): (&str, &str)| scheme.to_ascii_uppercase().starts_with("TOTP");
-    if values.iter().filter_map(|value| sniff::scheme(value)).any(is_otp) {
+    if values.iter().filter_map(|value| sniff::split_hash_scheme(value)).any(is_otp) {
         // The value contains the TOTP secret.
         user.needs_link = Some(SECOND_FACTOR.to_owned());
         return;
     }
     if values.len() > 1 {
-        collector.note(&named(user), "the user has several passwords, of which only the first is imported");
+        collector
+            .add_note(&user_location(user), "the user has several passwords, of which only the first is imported");
     }
     let Some(&value) = values.first() else { return };
-    let (scheme, rest) = sniff::scheme(value).unwrap_or(("", value));
+    let (scheme, rest) = sniff::split_hash_scheme(value).unwrap_or(("", value));
     let is_cleartext = ["CLEARTEXT", "CLEAR", "PLAIN"].contains(&scheme.to_ascii_uppercase().as_str());
     match rest.trim() {
         rest if sniff::is_placeholder(rest) => {}
@@ -155,28 +166,28 @@ fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut Collect
 }
 
 /// When the account expires, in seconds since 1970.
-fn end_s(entry: &Entry) -> Result<Option<i64>, String> {
+fn account_expiry_s(entry: &Entry) -> Result<Option<i64>, String> {
     // In units of 100 ns. 0 and the largest value mean never.
-    let windows = number(entry, "accountExpires")?.filter(|ticks| (1..i64::MAX).contains(ticks));
+    let windows = parse_number(entry, "accountExpires")?.filter(|ticks| (1..i64::MAX).contains(ticks));
     // In days. 0 and -1 mean never, and 99999 is the customary way to write it.
-    let shadow = number(entry, "shadowExpire")?.filter(|day| (1..99_999).contains(day));
+    let shadow = parse_number(entry, "shadowExpire")?.filter(|day| (1..99_999).contains(day));
     let ends = [
         windows.map(|ticks| ticks / 10_000_000 - SINCE_1601_S),
         shadow.map(|day| day * 86_400),
-        time(entry, "krbPrincipalExpiration")?,
-        time(entry, "pwdEndTime")?,
+        parse_time(entry, "krbPrincipalExpiration")?,
+        parse_time(entry, "pwdEndTime")?,
     ];
     Ok(ends.into_iter().flatten().min())
 }
 
-fn number(entry: &Entry, attribute: &str) -> Result<Option<i64>, String> {
-    let number = entry.text(&attribute.to_ascii_lowercase()).map(str::parse).transpose();
+fn parse_number(entry: &Entry, attribute: &str) -> Result<Option<i64>, String> {
+    let number = entry.first_text(&attribute.to_ascii_lowercase()).map(str::parse).transpose();
     number.map_err(|_| format!("{attribute} is not a number, so the account's status is unknown: correct it"))
 }
 
 /// A generalized time (RFC 4517, section 3.3.13), in seconds since 1970.
-fn time(entry: &Entry, attribute: &str) -> Result<Option<i64>, String> {
-    let Some(text) = entry.text(&attribute.to_ascii_lowercase()) else { return Ok(None) };
+fn parse_time(entry: &Entry, attribute: &str) -> Result<Option<i64>, String> {
+    let Some(text) = entry.first_text(&attribute.to_ascii_lowercase()) else { return Ok(None) };
     let parse = || {
         let (local, zone) = text.split_at(text.find(['Z', '+', '-'])?);
         let digits = local.split(['.', ',']).next().filter(|digits| [10, 12, 14].contains(&digits.len()))?;

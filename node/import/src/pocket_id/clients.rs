@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use symbolon_api::import::ImportedApp;
 use zeroize::Zeroizing;
 
-use super::Reader;
+use super::ExportReader;
 use super::tables::{Client, Credentials, Tables, is_set, json_column};
 use crate::representable::{DEVICE_GRANT, check_redirect_uri, is_https_url};
 
@@ -15,7 +15,7 @@ use crate::representable::{DEVICE_GRANT, check_redirect_uri, is_https_url};
 const DEFAULT_ACCESS_MINUTES: u32 = 60;
 const MAX_ACCESS_MINUTES: u32 = 24 * 60;
 
-impl Reader<'_> {
+impl ExportReader<'_> {
     pub(super) fn read_clients(&mut self, tables: &Tables) {
         let mut allowed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
         for row in &tables.oidc_clients_allowed_user_groups {
@@ -26,7 +26,7 @@ impl Reader<'_> {
             let name = row.name.as_deref().map(str::trim).filter(|name| !name.is_empty()).unwrap_or(&row.id);
             let location = self.location("client", name);
             if row.client_type.as_deref().is_some_and(|kind| kind != "standard") {
-                self.note(
+                self.add_note(
                     &location,
                     "the client is not imported, because it comes from a client ID metadata document",
                 );
@@ -35,19 +35,22 @@ impl Reader<'_> {
             let everyone = !row.is_group_restricted.0;
             let groups = allowed.remove(&*row.id).filter(|_| !everyone).unwrap_or_default();
             if !everyone && groups.is_empty() {
-                self.note(&location, "the app admits no users, because it is restricted and has no allowed groups");
+                self.add_note(
+                    &location,
+                    "the app admits no users, because it is restricted and has no allowed groups",
+                );
             }
-            let mut profile = profile(row, name);
+            let mut profile = client_profile(row, name);
             let lists =
                 [("redirect_uris", &row.callback_urls), ("post_logout_redirect_uris", &row.logout_callback_urls)];
             for (field, column) in lists {
                 profile.insert(field.into(), self.redirect_uris(column.as_deref(), &location).into());
             }
             if row.launch_url.as_deref().is_some_and(|url| !url.is_empty() && !is_https_url(url)) {
-                self.note(&location, "the launch URL is not imported, because it is not an https URL");
+                self.add_note(&location, "the launch URL is not imported, because it is not an https URL");
             }
             if row.access_token_duration_minutes.is_some_and(|minutes| minutes > MAX_ACCESS_MINUTES) {
-                self.note(&location, "the lifetime of access tokens is reduced to 24 hours");
+                self.add_note(&location, "the lifetime of access tokens is reduced to 24 hours");
             }
             let secret_hash = if is_set(row.is_public) { None } else { self.secret_hash(row, &location) };
             let client_id = row.id.clone();
@@ -59,26 +62,27 @@ impl Reader<'_> {
 
     fn redirect_uris(&mut self, column: Option<&str>, location: &str) -> Vec<String> {
         let Some(patterns) = json_column::<Vec<String>>(column) else {
-            self.error(location, "the callback URLs are not a JSON list");
+            self.add_error(location, "the callback URLs are not a JSON list");
             return Vec::new();
         };
         let uris = patterns.into_iter().map(without_loopback_port);
-        uris.filter(|uri| check_redirect_uri(uri).map_err(|problem| self.note(location, problem)).is_ok()).collect()
+        uris.filter(|uri| check_redirect_uri(uri).map_err(|problem| self.add_note(location, problem)).is_ok())
+            .collect()
     }
 
     /// The hash of the newest secret that does not expire. An imported secret would outlive its expiry date.
     fn secret_hash(&mut self, row: &Client, location: &str) -> Option<Zeroizing<String>> {
         let Some(credentials) = json_column::<Credentials>(row.credentials.as_ref().map(|text| text.as_str())) else {
-            self.error(location, "the credentials are not valid JSON");
+            self.add_error(location, "the credentials are not valid JSON");
             return None;
         };
         if !credentials.federated_identities.is_empty() {
-            self.note(location, "federated client credentials are not imported: the app needs a secret or a key");
+            self.add_note(location, "federated client credentials are not imported: the app needs a secret or a key");
         }
         // Pocket ID appends each new secret to the list.
         let newest = credentials.secrets.iter().rfind(|secret| secret.expires_at.is_none());
         if credentials.secrets.len() > usize::from(newest.is_some()) {
-            self.note(
+            self.add_note(
                 location,
                 "some client secrets are not imported: only the newest one without an expiry date is",
             );
@@ -88,7 +92,7 @@ impl Reader<'_> {
             ("bcrypt", _) => Some(secret.hash.clone()),
             ("sha256", Ok(digest)) => Some(format!("{{SHA256}}{}", BASE64.encode(&digest)).into()),
             _ => {
-                self.note(location, "the client secret is not imported, because its hash has an unknown format");
+                self.add_note(location, "the client secret is not imported, because its hash has an unknown format");
                 None
             }
         }
@@ -96,7 +100,7 @@ impl Reader<'_> {
 }
 
 /// The profile without its redirect URIs. Pocket ID allows every client the same grant types and scopes.
-fn profile(row: &Client, name: &str) -> Map<String, Value> {
+fn client_profile(row: &Client, name: &str) -> Map<String, Value> {
     let is_public = is_set(row.is_public);
     let mut grants = vec!["authorization_code", "refresh_token", DEVICE_GRANT];
     grants.extend((!is_public).then_some("client_credentials"));

@@ -13,20 +13,20 @@ use serde_json::error::Category;
 use symbolon_api::import::Note;
 
 use self::tables::{Export, Tables};
-use crate::representable::quoted;
-use crate::{File, MAX_BYTES, MAX_ERRORS, MAX_USERS, Parsed, Source, note, sniff, text};
+use crate::representable::quote_name;
+use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExport, note_at, sniff, text};
 
 /// Reads one export. `francis.bin`, which is next to `database.json` in an extracted export, is ignored.
-pub fn read(files: &[File]) -> Parsed {
-    let is_ignored = |file: &File| file.name.ends_with("francis.bin") || sniff::is_system_file(&file.name);
-    let files: Vec<&File> = files.iter().filter(|file| !is_ignored(file)).collect();
+pub fn read(files: &[InputFile]) -> ParseResult {
+    let is_ignored = |file: &InputFile| file.name.ends_with("francis.bin") || sniff::is_system_file(&file.name);
+    let files: Vec<&InputFile> = files.iter().filter(|file| !is_ignored(file)).collect();
     let (name, tables) = match files[..] {
         [file] => load(file),
-        [] => Err(note("Pocket ID files", "the export is missing: run `pocket-id export` and add its file")),
-        [_, second, ..] => Err(note(&second.name, "give only one file: the ZIP archive or its database.json")),
+        [] => Err(note_at("Pocket ID files", "the export is missing: run `pocket-id export` and add its file")),
+        [_, second, ..] => Err(note_at(&second.name, "give only one file: the ZIP archive or its database.json")),
     }
     .map_err(|error| vec![error])?;
-    let mut reader = Reader { file: &name, ..Reader::default() };
+    let mut reader = ExportReader { file: &name, ..ExportReader::default() };
     reader.read_groups(&tables);
     reader.read_users(&tables);
     reader.read_claims(&tables);
@@ -38,25 +38,25 @@ pub fn read(files: &[File]) -> Parsed {
         (tables.scim_service_providers.len(), "SCIM provisioning is not imported"),
     ];
     for (_, message) in omitted.into_iter().filter(|(rows, _)| *rows > 0) {
-        reader.note(&name, message);
+        reader.add_note(&name, message);
     }
     if reader.errors.is_empty() { Ok(reader.source) } else { Err(reader.errors) }
 }
 
 /// The name of the JSON file and its tables.
-fn load(file: &File) -> Result<(String, Tables), Note> {
+fn load(file: &InputFile) -> Result<(String, Tables), Note> {
     if file.bytes.len() > MAX_BYTES {
-        return Err(note(&file.name, format!("the file is larger than {} MiB", MAX_BYTES >> 20)));
+        return Err(note_at(&file.name, format!("the file is larger than {} MiB", MAX_BYTES >> 20)));
     }
     if file.bytes.starts_with(b"SQLite format 3") || file.bytes.starts_with(b"PGDMP") {
-        return Err(note(&file.name, "this is a database: run `pocket-id export` and import its file"));
+        return Err(note_at(&file.name, "this is a database: run `pocket-id export` and import its file"));
     }
-    let extracted = file.bytes.starts_with(b"PK").then(|| archive::database(file, MAX_BYTES)).transpose()?;
+    let extracted = file.bytes.starts_with(b"PK").then(|| archive::extract_database(file, MAX_BYTES)).transpose()?;
     let file = extracted.as_ref().unwrap_or(file);
     let text = text::decode(file)?;
-    let other = |problem: &str| note(&file.name, format!("{problem}, not a Pocket ID export"));
+    let other = |problem: &str| note_at(&file.name, format!("{problem}, not a Pocket ID export"));
     if !text.trim_start().starts_with('{') {
-        return Err(other(looks_like(&text)));
+        return Err(other(describe_format(&text)));
     }
     let export: Export = serde_json::from_str(&text).map_err(|error| {
         // The parser's own message can quote a value, which may be a secret.
@@ -69,10 +69,10 @@ fn load(file: &File) -> Result<(String, Tables), Note> {
             _ => "the file is not valid JSON".to_owned(),
         };
         let location = format!("{}, line {}, column {}", file.name, error.line(), error.column());
-        note(location, format!("{problem}: run `pocket-id export` again"))
+        note_at(location, format!("{problem}: run `pocket-id export` again"))
     })?;
     match export.tables {
-        Some(tables) if tables.users.len() > MAX_USERS => Err(note(
+        Some(tables) if tables.users.len() > MAX_USERS => Err(note_at(
             &file.name,
             format!("the export has more than {MAX_USERS} users, which is the limit of one import"),
         )),
@@ -82,7 +82,7 @@ fn load(file: &File) -> Result<(String, Tables), Note> {
     }
 }
 
-fn looks_like(text: &str) -> &'static str {
+fn describe_format(text: &str) -> &'static str {
     match text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#')) {
         None => "this is an empty file",
         Some(line) if line.starts_with('[') => "this looks like a JSON list",
@@ -96,9 +96,9 @@ fn looks_like(text: &str) -> &'static str {
 
 /// The result so far.
 #[derive(Default)]
-struct Reader<'a> {
+struct ExportReader<'a> {
     file: &'a str,
-    source: Source,
+    source: ParsedExport,
     errors: Vec<Note>,
     /// The position of each user in the records, by ID.
     users: BTreeMap<&'a str, usize>,
@@ -106,18 +106,18 @@ struct Reader<'a> {
     groups: BTreeMap<&'a str, usize>,
 }
 
-impl Reader<'_> {
+impl ExportReader<'_> {
     fn location(&self, kind: &str, name: &str) -> String {
-        format!("{}, {kind} {}", self.file, quoted(name))
+        format!("{}, {kind} {}", self.file, quote_name(name))
     }
 
-    fn note(&mut self, location: &str, message: impl Into<String>) {
-        self.source.notes.push(note(location, message));
+    fn add_note(&mut self, location: &str, message: impl Into<String>) {
+        self.source.notes.push(note_at(location, message));
     }
 
-    fn error(&mut self, location: &str, problem: &str) {
+    fn add_error(&mut self, location: &str, problem: &str) {
         if self.errors.len() < MAX_ERRORS {
-            self.errors.push(note(location, format!("{problem}: run `pocket-id export` again")));
+            self.errors.push(note_at(location, format!("{problem}: run `pocket-id export` again")));
         }
     }
 }

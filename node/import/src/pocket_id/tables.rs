@@ -33,13 +33,13 @@ pub struct User {
     pub id: String,
     pub username: String,
     pub email: Option<String>,
-    pub email_verified: Option<Flag>,
+    pub email_verified: Option<LenientBool>,
     pub first_name: Option<String>,
     pub last_name: Option<String>,
     pub display_name: Option<String>,
     pub locale: Option<String>,
-    pub is_admin: Option<Flag>,
-    pub disabled: Flag,
+    pub is_admin: Option<LenientBool>,
+    pub disabled: LenientBool,
     pub ldap_id: Option<String>,
 }
 
@@ -70,7 +70,7 @@ pub struct Credential {
     pub name: Option<String>,
     pub credential_id: String,
     pub public_key: String,
-    pub backup_eligible: Option<Flag>,
+    pub backup_eligible: Option<LenientBool>,
 }
 
 #[derive(Deserialize)]
@@ -84,12 +84,12 @@ pub struct Client {
     pub logout_callback_urls: Option<String>,
     pub launch_url: Option<String>,
     pub client_type: Option<String>,
-    pub is_public: Option<Flag>,
-    pub is_group_restricted: Flag,
-    pub pkce_enabled: Option<Flag>,
-    pub requires_reauthentication: Option<Flag>,
-    pub requires_pushed_authorization_requests: Option<Flag>,
-    pub skip_consent: Option<Flag>,
+    pub is_public: Option<LenientBool>,
+    pub is_group_restricted: LenientBool,
+    pub pkce_enabled: Option<LenientBool>,
+    pub requires_reauthentication: Option<LenientBool>,
+    pub requires_pushed_authorization_requests: Option<LenientBool>,
+    pub skip_consent: Option<LenientBool>,
     pub access_token_duration_minutes: Option<u32>,
 }
 
@@ -117,20 +117,20 @@ pub struct AllowedGroup {
 
 /// A boolean. SQLite columns of the type `NUMERIC` are exported as text.
 #[derive(Clone, Copy)]
-pub struct Flag(pub bool);
+pub struct LenientBool(pub bool);
 
-impl<'de> Deserialize<'de> for Flag {
+impl<'de> Deserialize<'de> for LenientBool {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match Value::deserialize(deserializer)? {
-            value if value == true || value == 1 || value == "1" || value == "true" => Ok(Flag(true)),
-            value if value == false || value == 0 || value == "0" || value == "false" => Ok(Flag(false)),
+            value if value == true || value == 1 || value == "1" || value == "true" => Ok(LenientBool(true)),
+            value if value == false || value == 0 || value == "0" || value == "false" => Ok(LenientBool(false)),
             _ => Err(D::Error::custom("not a boolean")),
         }
     }
 }
 
 /// Whether a nullable column is true.
-pub fn is_set(flag: Option<Flag>) -> bool {
+pub fn is_set(flag: Option<LenientBool>) -> bool {
     flag.is_some_and(|flag| flag.0)
 }
 

@@ -43,8 +43,8 @@ fn export() -> Value {
     }})
 }
 
-fn file(bytes: impl Into<Vec<u8>>) -> File {
-    File { name: "export".into(), bytes: bytes.into().into() }
+fn file(bytes: impl Into<Vec<u8>>) -> InputFile {
+    InputFile { name: "export".into(), bytes: bytes.into().into() }
 }
 
 fn zip(path: &str, contents: &[u8]) -> Vec<u8> {
@@ -147,11 +147,11 @@ fn an_export_gives_the_same_records_however_it_is_saved() {
 #[test]
 fn decompression_stops_at_the_limit_and_at_the_declared_size() {
     let mut bytes = zip("database.json", &[b' '; 1000]);
-    assert!(archive::database(&file(bytes.clone()), 1000).is_ok());
-    assert!(archive::database(&file(bytes.clone()), 999).is_err());
+    assert!(archive::extract_database(&file(bytes.clone()), 1000).is_ok());
+    assert!(archive::extract_database(&file(bytes.clone()), 999).is_err());
     let directory = bytes.windows(4).rposition(|signature| signature == b"PK\x01\x02").unwrap();
     bytes[directory + 24..][..4].copy_from_slice(&10_u32.to_le_bytes());
-    assert!(archive::database(&file(bytes), 1000).is_err());
+    assert!(archive::extract_database(&file(bytes), 1000).is_err());
 }
 
 #[test]

@@ -8,18 +8,18 @@ use data_encoding::{BASE64, BASE64URL_NOPAD};
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedGroup, ImportedPasskey, ImportedUser};
 
-use super::Reader;
+use super::ExportReader;
 use super::tables::{Claim, Tables, User, is_set};
-use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quoted};
+use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quote_name};
 
-impl<'a> Reader<'a> {
+impl<'a> ExportReader<'a> {
     pub(super) fn read_groups(&mut self, tables: &'a Tables) {
         for (index, row) in tables.user_groups.iter().enumerate() {
             let location = self.location("group", &row.name);
             if self.groups.insert(&row.id, index).is_some() {
-                self.error(&location, "another group has the same ID");
+                self.add_error(&location, "another group has the same ID");
             }
-            let profile = texts([("description", row.friendly_name.as_deref())]);
+            let profile = non_empty_fields([("description", row.friendly_name.as_deref())]);
             self.source.records.groups.push(ImportedGroup { location, name: row.name.clone(), profile });
         }
     }
@@ -28,19 +28,22 @@ impl<'a> Reader<'a> {
         for (index, row) in tables.users.iter().enumerate() {
             let location = self.location("user", &row.username);
             if self.users.insert(&row.id, index).is_some() {
-                self.error(&location, "another user has the same ID");
+                self.add_error(&location, "another user has the same ID");
             }
             if row.ldap_id.as_ref().is_some_and(|id| !id.is_empty()) {
-                self.note(&location, "the user is imported as a local user, and is no longer synchronized from LDAP");
+                self.add_note(
+                    &location,
+                    "the user is imported as a local user, and is no longer synchronized from LDAP",
+                );
             }
             if let Err(problem) = check_username_case(&row.username) {
-                self.note(&location, problem);
+                self.add_note(&location, problem);
             }
             self.source.records.users.push(ImportedUser {
                 location,
                 name: row.username.clone(),
                 sub: Some(row.id.clone()),
-                profile: profile(row),
+                profile: user_profile(row),
                 disabled: row.disabled.0,
                 administrator: is_set(row.is_admin),
                 ..Default::default()
@@ -65,7 +68,7 @@ impl<'a> Reader<'a> {
             let user = &mut self.source.records.users[*user];
             match add_claim(&mut user.profile, row) {
                 Ok(()) => own.entry(id).or_default().push(&row.key),
-                Err(problem) => self.source.notes.push(crate::note(&user.location, problem)),
+                Err(problem) => self.source.notes.push(crate::note_at(&user.location, problem)),
             }
         }
         let mut overridden = BTreeSet::new();
@@ -77,15 +80,15 @@ impl<'a> Reader<'a> {
                 continue;
             };
             let group = &mut self.source.records.groups[*group];
-            let result = match value(row).is_array() && overridden.contains(&(*id, &*row.key)) {
+            let result = match claim_value(row).is_array() && overridden.contains(&(*id, &*row.key)) {
                 true => Err(format!(
                     "the claim {} is not imported, because it would be merged with a member's own value: set it on the \
                      other members",
-                    quoted(&row.key)
+                    quote_name(&row.key)
                 )),
                 false => add_claim(&mut group.profile, row),
             };
-            self.source.notes.extend(result.err().map(|problem| crate::note(&group.location, problem)));
+            self.source.notes.extend(result.err().map(|problem| crate::note_at(&group.location, problem)));
         }
     }
 
@@ -96,7 +99,7 @@ impl<'a> Reader<'a> {
             let (Some(credential_id), Some(public_key)) = (recode(&row.credential_id), recode(&row.public_key))
             else {
                 let location = self.source.records.users[user].location.clone();
-                self.error(&location, "a passkey is not valid base64");
+                self.add_error(&location, "a passkey is not valid base64");
                 continue;
             };
             self.source.records.users[user].passkeys.push(ImportedPasskey {
@@ -110,16 +113,16 @@ impl<'a> Reader<'a> {
             });
         }
         if !tables.webauthn_credentials.is_empty() {
-            self.note(self.file, "passkeys work only if the issuer URL has the host name of Pocket ID's APP_URL");
+            self.add_note(self.file, "passkeys work only if the issuer URL has the host name of Pocket ID's APP_URL");
         }
     }
 }
 
-fn profile(row: &User) -> Map<String, Value> {
+fn user_profile(row: &User) -> Map<String, Value> {
     let (first, last) = (row.first_name.as_deref(), row.last_name.as_deref());
     let full = format!("{} {}", first.unwrap_or_default(), last.unwrap_or_default());
     let name = if full.trim().is_empty() { row.display_name.as_deref() } else { Some(&*full) };
-    let mut profile = texts([
+    let mut profile = non_empty_fields([
         ("name", name),
         ("given_name", first),
         ("family_name", last),
@@ -130,7 +133,7 @@ fn profile(row: &User) -> Map<String, Value> {
         profile.insert("email_verified".into(), is_set(row.email_verified).into());
     }
     // Pocket ID sends this claim in addition to `name`.
-    let claims = texts([("display_name", row.display_name.as_deref())]);
+    let claims = non_empty_fields([("display_name", row.display_name.as_deref())]);
     if !claims.is_empty() {
         profile.insert("claims".into(), claims.into());
     }
@@ -138,26 +141,27 @@ fn profile(row: &User) -> Map<String, Value> {
 }
 
 /// The fields that are not empty.
-fn texts<const N: usize>(fields: [(&str, Option<&str>); N]) -> Map<String, Value> {
+fn non_empty_fields<const N: usize>(fields: [(&str, Option<&str>); N]) -> Map<String, Value> {
     let fields = fields.into_iter().map(|(key, text)| (key, text.unwrap_or_default().trim()));
     fields.filter(|(_, text)| !text.is_empty()).map(|(key, text)| (key.into(), text.into())).collect()
 }
 
 /// Pocket ID sends a claim as JSON if its value is valid JSON, and otherwise as text.
-fn value(claim: &Claim) -> Value {
+fn claim_value(claim: &Claim) -> Value {
     serde_json::from_str(&claim.value).unwrap_or_else(|_| claim.value.as_str().into())
 }
 
 fn add_claim(profile: &mut Map<String, Value>, claim: &Claim) -> Result<(), String> {
-    let value = value(claim);
+    let value = claim_value(claim);
     check_claim(&claim.key, &value)?;
     match profile.entry("claims").or_insert(Map::new().into()).as_object_mut() {
         Some(claims) if claims.len() < MAX_CLAIMS => {
             claims.insert(claim.key.clone(), value);
             Ok(())
         }
-        _ => {
-            Err(format!("the claim {} is not imported, because the limit is {MAX_CLAIMS} claims", quoted(&claim.key)))
-        }
+        _ => Err(format!(
+            "the claim {} is not imported, because the limit is {MAX_CLAIMS} claims",
+            quote_name(&claim.key)
+        )),
     }
 }

@@ -10,7 +10,7 @@ use symbolon_server_base::backup::destination::{Destination, check_space, schedu
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::ports::Ports;
 use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
 use symbolon_server_web::settings::LiveSettings;
 use tokio::time::{Instant, sleep, timeout};
@@ -26,12 +26,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 /// A backup that takes longer raises the alarm, because a network file system can block forever.
 const MAX_DURATION: Duration = Duration::from_secs(3600);
 
-pub(super) struct Scheduler {
+pub(super) struct BackupScheduler {
     pub ports: Ports,
     pub keys: IdentityKeys,
 }
 
-impl Scheduler {
+impl BackupScheduler {
     /// Starts the task, which ends when the node stops.
     pub fn start(self, node: &Node) {
         let (running, mut stop) =
@@ -39,7 +39,7 @@ impl Scheduler {
         task::spawn(async move {
             tokio::select! {
                 biased;
-                () = stopped(&mut stop) => {}
+                () = wait_for_stop(&mut stop) => {}
                 () = running => {}
             }
         });
@@ -66,7 +66,10 @@ impl Scheduler {
             let outcome = loop {
                 match timeout(MAX_DURATION, &mut job).await {
                     Ok(outcome) => break outcome,
-                    Err(_) => fail(&live, "the backup has been running for more than an hour: check its disk".into()),
+                    Err(_) => report_failure(
+                        &live,
+                        "the backup has been running for more than an hour: check its disk".into(),
+                    ),
                 }
             };
             let outcome = outcome.unwrap_or_else(|| Err("internal error: see this node's log for details".into()));
@@ -74,7 +77,7 @@ impl Scheduler {
                 Some((schedule, Instant::now() + if outcome.is_ok() { CHECK_INTERVAL } else { RETRY_INTERVAL }));
             match outcome {
                 Ok(()) => live.backup_failure.store(None),
-                Err(problem) => fail(&live, problem),
+                Err(problem) => report_failure(&live, problem),
             }
         }
     }
@@ -83,9 +86,9 @@ impl Scheduler {
         let destination = Destination::open(settings, self.keys.node())?;
         if schedule.is_due(&destination.list()?, now) {
             check_space(settings)?;
-            let (key, file) = (scheduled_key(settings)?, destination.file(now));
-            let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging())?;
-            let snapshot = job.snapshot(now)?;
+            let (key, file) = (scheduled_key(settings)?, destination.backup_path(now));
+            let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging_path())?;
+            let snapshot = job.take_snapshot(now)?;
             if snapshot.is_unconfirmed {
                 return Ok(());
             }
@@ -94,7 +97,11 @@ impl Scheduler {
             tracing::info!(file = %file.display(), bytes, "scheduled backup written");
         }
         // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
-        for file in schedule.expired(&destination.list()?, now).into_iter().map(|made| destination.file(made)) {
+        for file in schedule
+            .expired_backups(&destination.list()?, now)
+            .into_iter()
+            .map(|created_at| destination.backup_path(created_at))
+        {
             std::fs::remove_file(&file).map_err(|problem| format!("{}: {problem}", file.display()))?;
             tracing::info!(file = %file.display(), "expired backup deleted");
         }
@@ -102,7 +109,7 @@ impl Scheduler {
     }
 }
 
-fn fail(live: &LiveSettings, problem: String) {
+fn report_failure(live: &LiveSettings, problem: String) {
     tracing::error!(problem, "the scheduled backup failed");
     live.backup_failure.store(Some(Arc::new(problem)));
 }

@@ -14,18 +14,21 @@ use tokio::net::TcpListener;
 use super::{Node, NodeError, NodeSetup};
 
 /// The ACME client of a node that is about to start.
-pub(super) struct Acme {
+pub(super) struct PreparedAcme {
     state: Arc<AcmeState>,
     ca: AcmeCa,
     http: Option<TcpListener>,
 }
 
 /// If ACME is enabled, reads its files, opens its port, and adds the stored certificate to the node's TLS ports.
-pub(super) async fn prepare_acme(settings: &Settings, setup: &mut NodeSetup) -> Result<Option<Acme>, NodeError> {
+pub(super) async fn prepare_acme(
+    settings: &Settings,
+    setup: &mut NodeSetup,
+) -> Result<Option<PreparedAcme>, NodeError> {
     if !settings.acme.enabled {
         return Ok(None);
     }
-    let ca = AcmeCa::of(settings).map_err(NodeError::Acme)?;
+    let ca = AcmeCa::from_settings(settings).map_err(NodeError::Acme)?;
     let http = match settings.acme.http_listen {
         Some(address) => Some(listen("acme.http_listen", address).await?),
         None => None,
@@ -38,15 +41,15 @@ pub(super) async fn prepare_acme(settings: &Settings, setup: &mut NodeSetup) -> 
     for tls in setup.tls.iter_mut().chain(setup.for_clients.iter_mut().map(|(_, tls)| tls)) {
         *tls = tls.clone().with_acme(Some(state.clone()));
     }
-    Ok(Some(Acme { state, ca, http }))
+    Ok(Some(PreparedAcme { state, ca, http }))
 }
 
 /// Starts the tasks, which end when the node stops.
-pub(super) fn maintain(node: &Node, acme: Option<Acme>, clock: Arc<dyn Clock>) {
+pub(super) fn spawn_certificate_tasks(node: &Node, acme: Option<PreparedAcme>, clock: Arc<dyn Clock>) {
     if let Some(serving) = node.tls.clone() {
         task::spawn(certificate::monitor_certificate(serving, clock, node.stop.subscribe()));
     }
-    let Some(Acme { state, ca, http }) = acme else { return };
+    let Some(PreparedAcme { state, ca, http }) = acme else { return };
     if let Some(listener) = http {
         let responder = Arc::new(Http01Responder(state.clone()));
         // A load balancer that sends a PROXY header to `http.listen` is expected to send one here, too.

@@ -13,7 +13,7 @@ pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
 }
 
 /// The upstream providers, with the secrets from their files.
-pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
+pub fn load_upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
     symbolon_server_base::config::upstreams::with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
         key: "upstream.client_secret_file",
         path,
@@ -22,7 +22,7 @@ pub fn upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstr
 }
 
 /// The users of the static file. Warnings about the file are logged.
-pub fn users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
+pub fn load_users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
     let (users, warnings) = users_with_warnings(settings)?;
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(users)
@@ -32,26 +32,26 @@ pub fn users(settings: &Settings) -> Result<Vec<StaticUser>, NodeError> {
 pub fn users_with_warnings(settings: &Settings) -> Result<(Vec<StaticUser>, Vec<UsersError>), NodeError> {
     let Some(path) = &settings.users_file else { return Ok(Default::default()) };
     let text =
-        config::text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
+        config::read_text(path).map_err(|source| NodeError::Io { key: "users.file", path: path.clone(), source })?;
     Ok(config::parse_users_with_warnings(path, &text)?)
 }
 
 /// The file that records which cluster the node belongs to, if there is one.
-pub fn cluster(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
+pub fn load_cluster_file(settings: &Settings) -> Result<Option<ClusterFile>, NodeError> {
     let path = settings.cluster_file();
     ClusterFile::read(&path).map_err(|source| NodeError::Io { key: "node.identity_file", path, source })
 }
 
 /// Whether a node without a database can get its data back: it has joined a cluster, and the copy of its peers exists.
 pub fn knows_its_peers(settings: &Settings) -> bool {
-    let has_joined = |file: ClusterFile| file.statements.iter().any(|said| said.invitation.is_some());
-    settings.peers_file().exists() && cluster(settings).ok().flatten().is_some_and(has_joined)
+    let has_joined = |file: ClusterFile| file.statements.iter().any(|statement| statement.invitation.is_some());
+    settings.peers_file().exists() && load_cluster_file(settings).ok().flatten().is_some_and(has_joined)
 }
 
 /// Writes the cluster file again if it was lost. The replica has found the cluster key on its disk, and finds it there again if the file cannot be
 /// written.
 pub(super) fn rewrite_cluster_file(settings: &Settings, roster: &Roster) {
-    let Some(file) = ClusterFile::of(roster) else { return };
+    let Some(file) = ClusterFile::from_roster(roster) else { return };
     let path = settings.cluster_file();
     match file.write(&path) {
         Ok(()) => tracing::info!(

@@ -37,8 +37,8 @@ use symbolon_server_base::ports::{
     BoxFuture, Mail, Net, NoopObserver, PodVerifier, Ports, Store, StoreError, StoreReport,
 };
 use symbolon_server_base::runtime::clock::{CryptoEntropy, SystemClock};
-use symbolon_server_base::runtime::handle::{Handle, Input, QUEUE_CAPACITY, SharedState};
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::handle::{DriverInput, Handle, QUEUE_CAPACITY, SharedState};
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
 use symbolon_server_base::telemetry::{FactLogger, Metrics};
 use symbolon_server_web::http::{HttpOptions, Responder};
@@ -48,8 +48,8 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-pub use self::files::{cluster, knows_its_peers, upstreams, users, users_with_warnings};
 use self::files::{create_data_dir, rewrite_cluster_file};
+pub use self::files::{knows_its_peers, load_cluster_file, load_upstreams, load_users, users_with_warnings};
 pub use self::reload::Reloader;
 use crate::blocking_pool::WorkerPool;
 use crate::driver::{Driver, ExitReason};
@@ -181,20 +181,20 @@ pub struct NodeSetup {
     pub settings: Option<Box<Settings>>,
 }
 
-pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
+pub fn production_ports(settings: &Settings) -> Result<Ports, NodeError> {
     let crypto = crypto::production();
     let clock = Arc::new(SystemClock::default());
     let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
     let fetcher = Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?;
     let fetcher = Arc::new(fetcher.with_proxies(&settings.proxies));
-    let directory = Ldap::of(&settings.directory)?;
+    let directory = Ldap::from_settings(&settings.directory)?;
     let pods = match settings.kubernetes_account.as_str() {
         "" => None,
-        account => Some(KubernetesClient::of_this_pod(account).map_err(NodeError::NoPod)?),
+        account => Some(KubernetesClient::for_this_pod(account).map_err(NodeError::NoPod)?),
     };
     Ok(Ports {
         net: Arc::new(HttpNet::new(Arc::new(TcpDial), trust)),
-        storage: Arc::new(SqliteStorage::new(settings.database(), settings.peers_file(), clock.clone())),
+        storage: Arc::new(SqliteStorage::new(settings.database_file(), settings.peers_file(), clock.clone())),
         clock,
         entropy: Arc::new(CryptoEntropy(crypto.clone())),
         blocking_pool: Arc::new(WorkerPool::new(
@@ -204,7 +204,7 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
             directory.clone(),
         )),
         directory,
-        mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
+        mail: Arc::new(Smtp::new(mail::SmtpRelay::from_settings(settings)?)),
         connector: Arc::new(NetworkConnector::new(settings)),
         kerberos: directory::kerberos::implementation(),
         acceptor: directory::kerberos::acceptor(settings)?,
@@ -220,27 +220,27 @@ impl Node {
     /// # Errors
     /// A file, the listen address or the store cannot be used, or [`Node::start_on`] fails.
     pub async fn start(settings: &Settings, ports: Ports) -> Result<Node, NodeError> {
-        Node::start_at(None, settings, ports).await
+        Node::start_with_sockets(None, settings, ports).await
     }
 
     /// Starts a node as [`Node::start`] does, but on sockets that are open already, if there are any.
     ///
     /// # Errors
     /// The errors of [`Node::start`].
-    pub async fn start_at(
+    pub async fn start_with_sockets(
         listeners: Option<Listeners>,
         settings: &Settings,
         mut ports: Ports,
     ) -> Result<Node, NodeError> {
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &ports.crypto)?;
-        let cluster = cluster(settings)?;
+        let cluster = load_cluster_file(settings)?;
         let has_cluster_file = cluster.is_some();
         let config = replica_config(settings, cluster, &keys, &ports)?;
         let branding = Branding::read(settings)?;
         branding.languages.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
         let tls = match settings.plain {
             true => None,
-            false => Some(tls::server_of(settings)?),
+            false => Some(tls::server_from_settings(settings)?),
         };
         create_data_dir(settings)?;
         let listeners = match listeners {
@@ -263,15 +263,15 @@ impl Node {
             callers: settings.callers.clone(),
             scrub_interval: settings.scrub_interval,
             branding,
-            office: CertificateFiles::of(settings),
+            office: CertificateFiles::from_settings(settings),
             issuer_place: settings.issuer_place.clone(),
             settings: Some(Box::new(settings.clone())),
         };
         let acme = certificates::prepare_acme(settings, &mut setup).await?;
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
-        let backups = backups::Scheduler { ports: ports.clone(), keys: setup.keys.clone() };
-        let recording = Recording::of(settings, &mut ports);
+        let backups = backups::BackupScheduler { ports: ports.clone(), keys: setup.keys.clone() };
+        let recording = Recording::start_if_configured(settings, &mut ports);
         let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
             NodeError::Boot(BootError::Belonging(doubt)) => {
                 NodeError::Belonging { path: settings.cluster_file(), doubt }
@@ -281,7 +281,7 @@ impl Node {
         if !has_cluster_file {
             rewrite_cluster_file(settings, &node.handle.view().roster);
         }
-        certificates::maintain(&node, acme, clock);
+        certificates::spawn_certificate_tasks(&node, acme, clock);
         backups.start(&node);
         if let Some(directory) = directory {
             let (file, interval, stop) =
@@ -311,7 +311,7 @@ impl Node {
         let meters = Arc::new(Metrics::default());
         let signer = keys.shared_signer();
         let (identity, keys) = (keys.clone(), IdentityBytes(keys.to_bytes()));
-        let incarnation = boot(&ports, &config, &keys).await?;
+        let incarnation = boot_replica(&ports, &config, &keys).await?;
         let shared = Arc::new(SharedState::new(incarnation.replica.view(), FactLogger::new(&meters)));
         let (handle, inputs) = Handle::new(shared.clone());
         FailureDelay::install(&mut ports, &handle);
@@ -349,24 +349,25 @@ impl Node {
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
         let linking = maintain_links(link, &handle, &meters, stop.subscribe());
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
-        let services = Services { server: Box::pin(server.run(stop.subscribe())), extra, ldap, linking, responder };
+        let services =
+            BackgroundTasks { server: Box::pin(server.run(stop.subscribe())), extra, ldap, linking, responder };
         let running = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
         Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, running, recording })
     }
 
-    /// Asks the node to stop; [`Node::ended`] resolves once it has stopped.
+    /// Asks the node to stop; [`Node::wait_until_stopped`] resolves once it has stopped.
     pub fn stop(&self) {
         self.stop.send_replace(true);
     }
 
     /// A switch that stops the node, for code that waits for signals.
-    pub fn stopper(&self) -> watch::Sender<bool> {
+    pub fn stop_sender(&self) -> watch::Sender<bool> {
         self.stop.clone()
     }
 
     /// Waits until the node has stopped, with open requests answered and the last writes on disk.
-    pub async fn ended(self) -> Result<(), NodeError> {
+    pub async fn wait_until_stopped(self) -> Result<(), NodeError> {
         let outcome = self.running.await;
         if let Some(recording) = self.recording {
             recording.end().await;
@@ -388,10 +389,11 @@ fn replica_config(
     ports: &Ports,
 ) -> Result<Config, NodeError> {
     let has_joined = cluster.as_ref().is_some_and(|cluster| cluster.has_joined(keys.node(), &ports.crypto));
-    if has_joined && !settings.database().exists() && !settings.peers_file().exists() {
+    if has_joined && !settings.database_file().exists() && !settings.peers_file().exists() {
         return Err(NodeError::Belonging { path: settings.peers_file(), doubt: ClusterKeyError::Alone });
     }
-    let mut config = Config { upstreams: upstreams(settings)?, ..settings.replica(users(settings)?, cluster) };
+    let mut config =
+        Config { upstreams: load_upstreams(settings)?, ..settings.replica_config(load_users(settings)?, cluster) };
     if let Some(hosts) = &mut config.directory_hosts {
         let path = settings.hosts_file();
         *hosts = directory::load_saved(&path).map_err(|source| NodeError::Io {
@@ -409,20 +411,20 @@ fn connection_limit(settings: &Settings, ports: usize) -> usize {
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     let spare_files =
         spare_files + settings.acme.http_listen.map_or(0, |_| symbolon_server_base::acme::HTTP01_CONNECTIONS);
-    let spare_files = spare_files + settings.ldap.ports() * settings.ldap.connections;
+    let spare_files = spare_files + settings.ldap.port_count() * settings.ldap.connections;
     clamp_to_file_limit(settings.connections * ports, spare_files) / ports
 }
 
 /// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
 async fn open_mtls_port(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
     let Some(address) = settings.mtls_listen else { return Ok(None) };
-    let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.authorities())?;
+    let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.client_ca_files())?;
     Ok(Some((listen("mtls.listen", address).await?, tls)))
 }
 
 /// Opens this node's end of the replica link, and makes `ports.net` send frames over open links.
 async fn open_link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) -> Result<LinkEndpoint, NodeError> {
-    let links = Links::new(ports.net.clone(), settings.link.secrets()?);
+    let links = Links::new(ports.net.clone(), settings.link.load_secrets()?);
     let listener = match settings.link.listen {
         Some(address) => Some(listen("link.listen", address).await?),
         None => None,
@@ -457,7 +459,7 @@ struct Incarnation {
 }
 
 /// Boots the replica from what is on disk. Damaged data is moved aside, and the replica then begins empty.
-async fn boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
+async fn boot_replica(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> Result<Incarnation, NodeError> {
     match try_boot(ports, config, keys).await {
         Err(problem) if problem.is_corruption() => {
             let lies = ports.storage.set_aside()?;
@@ -483,7 +485,7 @@ async fn try_boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> 
             ports.observer.booted(&replica.view());
             warn_if_no_admin_group(&replica.view());
             if is_restored && replica.view().pinned.is_empty() {
-                let RecoveryReview { administrators, providers } = RecoveryReview::of(&replica.view());
+                let RecoveryReview { administrators, providers } = RecoveryReview::from_view(&replica.view());
                 tracing::warn!(
                     ?administrators,
                     ?providers,
@@ -500,7 +502,7 @@ async fn try_boot(ports: &Ports, config: &Arc<Config>, keys: &IdentityBytes) -> 
 }
 
 /// The tasks that a node runs beside its driver.
-struct Services {
+struct BackgroundTasks {
     /// Serves `http.listen` until the node stops.
     server: BoxFuture<()>,
     /// The servers for clients with certificates and for health checks.
@@ -524,7 +526,7 @@ struct Supervisor {
 
 /// Drains the input queue while no replica runs. Inputs that await an answer are dropped, which signals the failure to
 /// their callers. Never returns.
-async fn drain_inputs(inputs: &mut mpsc::Receiver<Input>, deferred: &mut Vec<Input>) {
+async fn drain_inputs(inputs: &mut mpsc::Receiver<DriverInput>, deferred: &mut Vec<DriverInput>) {
     while let Some(input) = inputs.recv().await {
         if !input.is_awaited() && deferred.len() < QUEUE_CAPACITY {
             deferred.push(input);
@@ -538,8 +540,8 @@ impl Supervisor {
     fn spawn(
         self,
         incarnation: Incarnation,
-        inputs: mpsc::Receiver<Input>,
-        services: Services,
+        inputs: mpsc::Receiver<DriverInput>,
+        services: BackgroundTasks,
     ) -> JoinHandle<Result<(), NodeError>> {
         tokio::spawn(self.run(incarnation, inputs, services))
     }
@@ -547,10 +549,10 @@ impl Supervisor {
     async fn run(
         self,
         incarnation: Incarnation,
-        inputs: mpsc::Receiver<Input>,
-        services: Services,
+        inputs: mpsc::Receiver<DriverInput>,
+        services: BackgroundTasks,
     ) -> Result<(), NodeError> {
-        let Services { server, extra, ldap, linking, responder } = services;
+        let BackgroundTasks { server, extra, ldap, linking, responder } = services;
         let meters = self.meters.clone();
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
@@ -565,8 +567,8 @@ impl Supervisor {
         let upkeep = async {
             loop {
                 tokio::time::sleep(UPKEEP_INTERVAL).await;
-                meters.upkeep();
-                shared.facts.upkeep(tokio::time::Instant::now());
+                meters.drain_histograms();
+                shared.facts.flush_suppressed(tokio::time::Instant::now());
             }
         };
         let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
@@ -595,7 +597,7 @@ impl Supervisor {
     async fn drive_incarnations(
         self,
         mut incarnation: Incarnation,
-        mut inputs: mpsc::Receiver<Input>,
+        mut inputs: mpsc::Receiver<DriverInput>,
         mut stop: watch::Receiver<bool>,
     ) -> Result<(), NodeError> {
         let (mut deferred, mut missed) = (Vec::new(), 0);
@@ -616,11 +618,11 @@ impl Supervisor {
             incarnation = loop {
                 tokio::select! {
                     biased;
-                    () = stopped(&mut stop) => return Ok(()),
+                    () = wait_for_stop(&mut stop) => return Ok(()),
                     () = tokio::time::sleep(REBOOT_PAUSE) => {}
                     () = drain_inputs(&mut inputs, &mut deferred) => {}
                 }
-                match boot(&self.ports, &self.shared.config(), &self.keys).await {
+                match boot_replica(&self.ports, &self.shared.config(), &self.keys).await {
                     Ok(incarnation) => break incarnation,
                     Err(problem) => self.shared.facts.store_failed(&problem.to_string()),
                 }
@@ -632,4 +634,7 @@ impl Supervisor {
 
 // Released names.
 #[doc(hidden)]
-pub use self::NodeSetup as Setup;
+pub use self::{
+    NodeSetup as Setup, load_cluster_file as cluster, load_upstreams as upstreams, load_users as users,
+    production_ports as production,
+};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use sha2::{Digest, Sha256};
 use symbolon_core::config::{Config, StaticUser};
-use symbolon_server_base::certificate::Renewal;
+use symbolon_server_base::certificate::RenewalState;
 use symbolon_server_base::cluster::link::Links;
 use symbolon_server_base::cluster::members::PeerQueryClient;
 use symbolon_server_base::config::Settings;
@@ -19,7 +19,7 @@ use symbolon_server_base::ports::{Mail, Net};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_web::settings::LiveSettings;
 
-use super::{Node, NodeError, cluster, users};
+use super::{Node, NodeError, load_cluster_file, load_users};
 
 /// Changes the settings of a running node.
 pub struct Reloader {
@@ -32,7 +32,7 @@ pub struct Reloader {
     links: Option<Arc<Links>>,
     handle: Handle,
     members: Arc<PeerQueryClient>,
-    renewal: Renewal,
+    renewal: RenewalState,
     /// The hashes of the certificate, key and revocation files at the last check.
     last_hashes: FileHashes,
 }
@@ -42,10 +42,10 @@ pub struct Reloader {
 struct FileHashes([Option<[u8; 32]>; 5]);
 
 impl FileHashes {
-    fn now(settings: &Settings) -> FileHashes {
+    fn from_settings(settings: &Settings) -> FileHashes {
         let hash = |path: Option<&PathBuf>| Some(Sha256::digest(std::fs::read(path?).ok()?).into());
         let Settings { tls_cert, tls_key, mtls_ca, mtls_revoked, .. } = settings;
-        let ca = tls_cert.with_file_name(authority::CERTIFICATE);
+        let ca = tls_cert.with_file_name(authority::CA_CERT_FILE);
         FileHashes([Some(tls_cert), Some(tls_key), Some(&ca), mtls_ca.as_ref(), mtls_revoked.as_ref()].map(hash))
     }
 }
@@ -54,7 +54,7 @@ impl Node {
     /// The reloader of this node, which was started with `settings`.
     pub fn reloader(&self, settings: Settings) -> Reloader {
         Reloader {
-            last_hashes: FileHashes::now(&settings),
+            last_hashes: FileHashes::from_settings(&settings),
             settings,
             tls: self.tls.clone(),
             mtls: self.mtls.clone(),
@@ -64,7 +64,7 @@ impl Node {
             links: self.links.clone(),
             handle: self.handle.clone(),
             members: self.members.clone(),
-            renewal: Renewal::default(),
+            renewal: RenewalState::default(),
         }
     }
 }
@@ -76,35 +76,35 @@ impl Reloader {
     /// # Errors
     /// The files cannot be used, or do not belong together. The former certificate stays in use until the files change
     /// again.
-    pub async fn renewed(&mut self, every: Duration) -> Result<(), TlsError> {
+    pub async fn reload_on_renewal(&mut self, every: Duration) -> Result<(), TlsError> {
         loop {
             if self.tls.is_some() {
                 self.renewal.renew_if_due(&self.settings, &self.members).await;
-                let hashes = FileHashes::now(&self.settings);
+                let hashes = FileHashes::from_settings(&self.settings);
                 if hashes != self.last_hashes {
                     self.last_hashes = hashes;
                     return self.serve_certificates(&self.settings);
                 }
             }
-            tokio::time::sleep(self.renewal.pause(every)).await;
+            tokio::time::sleep(self.renewal.next_check_delay(every)).await;
         }
     }
 
     /// Reads the certificate and key for all ports, and starts using them only if all are valid.
     fn serve_certificates(&self, settings: &Settings) -> Result<(), TlsError> {
         let (cert, key) = (&settings.tls_cert, &settings.tls_key);
-        let fresh = self.tls.as_ref().map(|_| tls::server_of(settings)).transpose()?;
+        let fresh = self.tls.as_ref().map(|_| tls::server_from_settings(settings)).transpose()?;
         if let Some(tls) = &self.mtls {
-            tls.store(tls::server_for_clients((cert, key), settings.authorities())?.with_acme(self.acme()));
+            tls.store(tls::server_for_clients((cert, key), settings.client_ca_files())?.with_acme(self.acme_state()));
         }
         // From here on nothing can fail.
         if let (Some(tls), Some(fresh)) = (&self.tls, fresh) {
-            tls.store(fresh.with_acme(self.acme()));
+            tls.store(fresh.with_acme(self.acme_state()));
         }
         Ok(())
     }
 
-    fn acme(&self) -> Option<Arc<tls::AcmeState>> {
+    fn acme_state(&self) -> Option<Arc<tls::AcmeState>> {
         self.tls.as_ref()?.load().acme.clone()
     }
 
@@ -114,16 +114,16 @@ impl Reloader {
     /// # Errors
     /// A file cannot be used. Nothing has changed then.
     pub async fn reload(&mut self, new: &Settings) -> Result<Vec<&'static str>, NodeError> {
-        let (settings, needs_restart) = self.settings.reloaded(new);
-        let config = settings.replica(users(&settings)?, cluster(&settings)?);
-        let config = Config { upstreams: super::upstreams(&settings)?, ..config };
-        let secrets = settings.link.secrets()?;
-        let mail = mail::SmtpRelay::of(&settings)?;
+        let (settings, needs_restart) = self.settings.after_reload(new);
+        let config = settings.replica_config(load_users(&settings)?, load_cluster_file(&settings)?);
+        let config = Config { upstreams: super::load_upstreams(&settings)?, ..config };
+        let secrets = settings.link.load_secrets()?;
+        let mail = mail::SmtpRelay::from_settings(&settings)?;
         let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
-        let hashes = FileHashes::now(&settings);
+        let hashes = FileHashes::from_settings(&settings);
         self.serve_certificates(&settings)?;
         self.last_hashes = hashes;
-        if let Some(acme) = self.acme() {
+        if let Some(acme) = self.acme_state() {
             acme.wake.notify_one();
         }
         self.net.trust(trust);

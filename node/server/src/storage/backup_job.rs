@@ -21,7 +21,7 @@ use crate::storage::store;
 
 /// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
 /// where backups are kept. The next backup replaces a leftover.
-const SNAPSHOT: &str = "symbolon.db.snapshot";
+const SNAPSHOT_FILE: &str = "symbolon.db.snapshot";
 
 /// A backup in progress. Dropping it removes its temporary files.
 pub struct BackupJob<'a> {
@@ -72,7 +72,7 @@ impl<'a> BackupJob<'a> {
         }
         // An interrupted backup of an older build left its snapshot beside the target.
         fs::remove_file(beside(".database")).unwrap_or_default();
-        let database = data_dir.join(SNAPSHOT);
+        let database = data_dir.join(SNAPSHOT_FILE);
         Ok(BackupJob { settings, keys, crypto, file, database, archive, _data_dir_lock: directory })
     }
 
@@ -82,9 +82,10 @@ impl<'a> BackupJob<'a> {
     }
 
     /// Copies the database, while the node may be writing to it.
-    pub fn snapshot(&self, made: Wall) -> Result<Snapshot, String> {
+    pub fn take_snapshot(&self, made: Wall) -> Result<Snapshot, String> {
         let auditor = StoreVerifier::new(self.crypto.clone(), self.keys.clone());
-        let peers = store::copy(&self.settings.database(), &self.database, &auditor).map_err(explain_error)?;
+        let peers =
+            store::copy_database(&self.settings.database_file(), &self.database, &auditor).map_err(explain_error)?;
         let is_unconfirmed = store::is_unconfirmed(&self.database, self.keys.node()).map_err(explain_error)?;
         Ok(Snapshot { is_unconfirmed, made, peers })
     }
@@ -96,7 +97,7 @@ impl<'a> BackupJob<'a> {
         key: Option<&ProtectionKey>,
     ) -> Result<(Manifest, Vec<NodeFile>), String> {
         let sealed = key.map(|_| password::new_derivation(self.crypto));
-        let secret = key.zip(sealed.as_ref()).map(|(key, derivation)| key.derived(derivation));
+        let secret = key.zip(sealed.as_ref()).map(|(key, derivation)| key.derive_secret(derivation));
         let seal =
             secret.transpose().map_err(explain_error)?.map(|secret| BackupCipher::new(self.crypto.clone(), secret));
         let manifest = Manifest {
@@ -129,10 +130,10 @@ impl<'a> BackupJob<'a> {
         for part in included {
             let named =
                 |problem: io::Error| io::Error::new(problem.kind(), format!("{}: {problem}", part.path.display()));
-            writer.add(&part.name, &part.path).map_err(named)?;
+            writer.add_file(&part.name, &part.path).map_err(named)?;
         }
-        writer.add(DATABASE, &self.database)?;
-        writer.end(self.keys, manifest.made_ms / 1000)?.flush()?;
+        writer.add_file(DATABASE, &self.database)?;
+        writer.finish(self.keys, manifest.made_ms / 1000)?.flush()?;
         self.archive.sync_all()
     }
 
@@ -144,7 +145,7 @@ impl<'a> BackupJob<'a> {
             return Err(format!("{} changed during the backup: try again", self.file.display()));
         }
         for part in included {
-            let read = backup.bytes(&part.name, seal).map_err(explain_error)?;
+            let read = backup.read_member(&part.name, seal).map_err(explain_error)?;
             let is_same = fs::read(&part.path).is_ok_and(|now| read.is_some_and(|read| *read == now));
             // The peers file may grow at any time, when other members sign statements.
             if !is_same && part.path != self.settings.peers_file() {
@@ -158,7 +159,7 @@ impl<'a> BackupJob<'a> {
     pub fn send(self, snapshot: &Snapshot, out: &mut impl Write) -> io::Result<u64> {
         let length = io::copy(&mut File::open(&self.file)?, out)?;
         out.flush()?;
-        self.record(snapshot);
+        self.record_backup_time(snapshot);
         Ok(length)
     }
 
@@ -166,11 +167,11 @@ impl<'a> BackupJob<'a> {
     pub fn finish(self, snapshot: &Snapshot, target: &Path) -> Result<u64, String> {
         let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all()).map_err(explain_error)?;
-        self.record(snapshot);
+        self.record_backup_time(snapshot);
         fs::metadata(target).map(|metadata| metadata.len()).map_err(explain_error)
     }
 
-    fn record(&self, snapshot: &Snapshot) {
+    fn record_backup_time(&self, snapshot: &Snapshot) {
         if !snapshot.is_unconfirmed
             && let Err(problem) = record_backup(&self.settings.data_dir, snapshot.made)
         {

@@ -1,4 +1,5 @@
-//! Records what happens to this node in a file of bounded size, for `symbolon-sim recording`. The node never waits for that file.
+//! Records this node's events in a file of bounded size, for `symbolon-sim recording`. Writing the file never blocks
+//! the node.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -21,7 +22,7 @@ use symbolon_core::time::Now;
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::ports::{Clock, Observer, Ports};
 use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use tokio::sync::{Notify, watch};
 
 /// The maximum number of lines queued for the disk. If more pile up, the disk is too slow, and the recording stops.
@@ -42,7 +43,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The recorded names of `put` and `remove` for each plain collection, such as `set_scope` and `remove_scope`.
 static CRUD_REQUEST_NAMES: LazyLock<BTreeMap<&str, [String; 2]>> = LazyLock::new(|| {
     let names = |noun: &str| ["set", "remove"].map(|verb| format!("{verb} {noun}").replace([' ', '-'], "_"));
-    CollectionInfo::plain().map(|(kind, plain)| (kind.name, names(plain.noun))).collect()
+    CollectionInfo::crud_collections().map(|(kind, plain)| (kind.name, names(plain.noun))).collect()
 });
 
 /// A line with the timing fields that tell pauses from clock steps. Readers that do not know them ignore them.
@@ -73,7 +74,7 @@ pub struct Recording {
 
 impl Recording {
     /// Records what a node with these ports does, if its settings name a file for that.
-    pub(crate) fn of(settings: &Settings, ports: &mut Ports) -> Option<Arc<Recording>> {
+    pub(crate) fn start_if_configured(settings: &Settings, ports: &mut Ports) -> Option<Arc<Recording>> {
         let path = settings.record_file.clone()?;
         let recording = Recording::begin(path, settings.record_max_bytes, ports.clock.clone());
         ports.observer = recording.clone();
@@ -141,7 +142,7 @@ impl Recording {
     /// Records the clocks of peers, pauses and clock steps, until the node stops.
     pub(crate) async fn monitor_clocks(self: Arc<Self>, handle: Handle, mut stop: watch::Receiver<bool>) {
         tokio::select! {
-            () = stopped(&mut stop) => {}
+            () = wait_for_stop(&mut stop) => {}
             () = self.measure_peers(&handle) => {}
             () = self.watch_clocks() => {}
         }
@@ -151,7 +152,7 @@ impl Recording {
     async fn measure_peers(&self, handle: &Handle) {
         loop {
             tokio::time::sleep(PEER_CLOCK_INTERVAL).await;
-            let peers = handle.report().await.map(|stats| stats.peers).unwrap_or_default();
+            let peers = handle.gossip_stats().await.map(|stats| stats.peers).unwrap_or_default();
             let clocks = peers.into_iter().filter_map(|(node, peer)| Some((node, peer.clock_offset_ms?)));
             self.record(RecordedEvent::Clocks(clocks.collect::<BTreeMap<_, _>>()));
         }
@@ -175,7 +176,7 @@ impl Recording {
 impl Observer for Recording {
     fn booted(&self, view: &Arc<View>) {
         *self.digest.lock().unwrap_or_else(PoisonError::into_inner) = Some(view.cells.root());
-        self.record(RecordedEvent::Recording(RecordingHeader::of(view)));
+        self.record(RecordedEvent::Recording(RecordingHeader::from_view(view)));
     }
 
     fn published(&self, view: &Arc<View>) {

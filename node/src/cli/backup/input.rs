@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::failed;
 use crate::cli::identity::existing_passphrase;
-use crate::cli::{Failure, variable};
+use crate::cli::{Failure, env_var};
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::storage::backup::{Backup, BackupCipher, BackupError, IDENTITY};
 
@@ -53,13 +53,13 @@ pub(in crate::cli) fn open(
         }
         None => existing_passphrase(key_file, &prompt)?,
     };
-    let seal = BackupCipher::new(crypto::production(), key.derived(derivation).map_err(failed)?);
+    let seal = BackupCipher::new(crypto::production(), key.derive_secret(derivation).map_err(failed)?);
     Ok((backup, Some(seal)))
 }
 
 /// Reads the backup on standard input. Afterwards, prompts read from the terminal, if there is one.
 fn read_stdin(near: Option<&Path>) -> Result<Backup, Failure> {
-    let backup = Backup::read_stream(name(Path::new("-")), stdin().lock(), spool(near)?);
+    let backup = Backup::read_stream(name(Path::new("-")), stdin().lock(), create_spool_file(near)?);
     let backup = backup.map_err(|problem| match problem {
         BackupError::Strange(_) => Failure::Failed(
             "standard input does not contain a backup created by `symbolon backup`. `kubectl exec` and `docker run` \
@@ -75,8 +75,8 @@ fn read_stdin(near: Option<&Path>) -> Result<Backup, Failure> {
 }
 
 /// Creates an unnamed temporary file. In a container, only the node's volume is writable.
-fn spool(near: Option<&Path>) -> Result<File, Failure> {
-    let preferred = near.map(Path::to_owned).into_iter().chain(variable("SYMBOLON_DIR").map(PathBuf::from));
+fn create_spool_file(near: Option<&Path>) -> Result<File, Failure> {
+    let preferred = near.map(Path::to_owned).into_iter().chain(env_var("SYMBOLON_DIR").map(PathBuf::from));
     let existing = |path: PathBuf| {
         let path = std::path::absolute(path).ok()?;
         path.ancestors().find(|above| above.is_dir()).map(Path::to_owned)

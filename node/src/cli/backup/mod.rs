@@ -16,7 +16,7 @@ use symbolon_core::time::Wall;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::identity::{new_passphrase, with_identity_key};
-use super::{Failure, live, print, settings};
+use super::{Failure, live, load_settings, print};
 use symbolon_server::crypto::identity::ProtectionKey;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::date::date_time;
@@ -63,10 +63,10 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
         return verify::run(&args.file, args.key_file.as_deref(), globals);
     }
     let config_path = globals.config_path()?;
-    let settings = with_identity_key(settings(&config_path)?)?;
+    let settings = with_identity_key(load_settings(&config_path)?)?;
     check_target(args)?;
-    if !settings.database().exists() {
-        let path = settings.database();
+    if !settings.database_file().exists() {
+        let path = settings.database_file();
         return Err(Failure::Failed(format!(
             "{} does not exist: start the node once before backing it up",
             path.display()
@@ -74,13 +74,13 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     }
     let crypto = crypto::production();
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
-    let key = if args.without_identity { None } else { Some(passphrase(args)?) };
+    let key = if args.without_identity { None } else { Some(backup_passphrase(args)?) };
 
     let target = if args.is_for_stdout() { settings.data_dir.join(STAGING_FILE) } else { args.file.clone() };
     let temporary_files = clean_up_on_signal().map_err(failed)?;
     let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(failed)?;
     temporary_files.send(job.temporary_files()).unwrap_or_default();
-    let snapshot = job.snapshot(SystemClock::default().now().wall).map_err(failed)?;
+    let snapshot = job.take_snapshot(SystemClock::default().now().wall).map_err(failed)?;
     if snapshot.is_unconfirmed {
         check_unconfirmed(args)?;
     }
@@ -137,7 +137,7 @@ fn check_unconfirmed(args: &BackupArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
+fn backup_passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
     let key_file = args.key_file.as_deref().filter(|path| !input::is_dash(path));
     new_passphrase(key_file, "Passphrase for the backup").map_err(|failure| {
         match key_file.is_none() && !stdin().is_terminal() {
@@ -199,7 +199,7 @@ fn print_summary(
         return print(&format!("{summary:#}\n"));
     }
     let Manifest { name, node, .. } = manifest;
-    let (made, size) = (date(manifest.made()), size(length));
+    let (made, size) = (format_date(manifest.created_at()), format_size(length));
     let about = match manifest.sealed {
         Some(_) => "The backup is encrypted and cannot be restored without the passphrase. Store the passphrase \
          separately."
@@ -214,11 +214,11 @@ fn print_summary(
 }
 
 /// Formats a timestamp for display.
-pub(super) fn date(at: Wall) -> String {
+pub(super) fn format_date(at: Wall) -> String {
     date_time(at)
 }
 
-fn size(bytes: u64) -> String {
+fn format_size(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{} KiB", bytes.div_ceil(1024)),
         mib => format!("{mib} MiB"),

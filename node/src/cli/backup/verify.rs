@@ -6,9 +6,9 @@ use std::path::Path;
 
 use symbolon_core::replica::IdentityKeys;
 
-use super::{date, failed, input};
+use super::{failed, format_date, input};
 use crate::cli::identity::with_identity_key;
-use crate::cli::{Failure, live, print, settings};
+use crate::cli::{Failure, live, load_settings, print};
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::storage::backup::{Backup, BackupCipher, DATABASE, IDENTITY, Manifest};
 
@@ -36,20 +36,21 @@ pub(super) fn run(file: &Path, key_file: Option<&Path>, globals: &live::GlobalAr
         Some(_) => "Its signature is valid.",
         None => "Its signature was not verified, because that node's identity is not available here.",
     };
-    let made = date(backup.manifest.made());
+    let made = format_date(backup.manifest.created_at());
     print(&format!("The backup of node {name} ({node}) as of {made} is complete. {signature}\n"))
 }
 
 /// The identity in a full backup; `None` if there is none, or if it has its own encryption key.
 fn archived_identity(backup: &Backup, seal: Option<&BackupCipher>) -> Result<Option<IdentityKeys>, Failure> {
-    let bytes = backup.bytes(IDENTITY, seal).map_err(failed)?.filter(|bytes| !identity::is_protected_text(bytes));
+    let bytes =
+        backup.read_member(IDENTITY, seal).map_err(failed)?.filter(|bytes| !identity::is_protected_text(bytes));
     let keys = bytes.map(|bytes| identity::parse(Path::new(IDENTITY), &bytes, None, &crypto::production()));
     keys.transpose().map_err(failed)
 }
 
 /// The identity of the local node, if it is the node with this ID.
 fn local_identity(node: &str, globals: &live::GlobalArgs) -> Option<IdentityKeys> {
-    let settings = globals.config_path().and_then(|place| settings(&place)).and_then(with_identity_key).ok()?;
+    let settings = globals.config_path().and_then(|place| load_settings(&place)).and_then(with_identity_key).ok()?;
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production()).ok()?;
     (keys.node().to_string() == node).then_some(keys)
 }

@@ -10,9 +10,9 @@ use symbolon_core::state::{TokenGrant, TokenRole, TokenStatus};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
-use super::{WaitArgs, change, change_or, fetch_all, submit, time_args};
+use super::{WaitArgs, apply_change, apply_change_or, fetch_all, submit_change, time_args};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/tokens";
@@ -67,12 +67,14 @@ impl TokenCommand {
             TokenCommand::Create(creation) => creation.run(node).await,
             TokenCommand::List => list(node).await,
             TokenCommand::Revoke { name, wait } => {
-                let path = path_of(node, &name).await?;
-                change_or(node, ("DELETE", &path), &wait, "revoked the API token", "it is already revoked").await
+                let path = resolve_token_path(node, &name).await?;
+                apply_change_or(node, ("DELETE", &path), &wait, "revoked the API token", "it is already revoked")
+                    .await
             }
             TokenCommand::Transfer { name, owner, wait } => {
-                let (path, body) = (format!("{}/owner", path_of(node, &name).await?), json!(NewOwner { owner }));
-                change(node, ("PUT", &path), Some(&body), &wait, "transferred the API token").await.map(drop)
+                let (path, body) =
+                    (format!("{}/owner", resolve_token_path(node, &name).await?), json!(NewOwner { owner }));
+                apply_change(node, ("PUT", &path), Some(&body), &wait, "transferred the API token").await.map(drop)
             }
         }
     }
@@ -87,7 +89,7 @@ impl CreateTokenArgs {
         }
         let expires_in = expires_in.map(|lifetime| lifetime.as_secs());
         let body = json!(NewApiToken { name, role, grants: grant, expires_in, owner });
-        let applied = submit(node, ("POST", PATH), Some(&body), &wait).await?;
+        let applied = submit_change(node, ("POST", PATH), Some(&body), &wait).await?;
         if node.json {
             show::json(&applied.reply.json)?;
         } else {
@@ -97,7 +99,7 @@ impl CreateTokenArgs {
                 "symbolon: created API token {} ({}), which expires on {}. It is shown only once.",
                 show::printable(&info.name),
                 show::printable(&info.id),
-                expiry(&info)
+                format_expiry(&info)
             );
             show::line(&show::printable(&token))?;
         }
@@ -105,7 +107,7 @@ impl CreateTokenArgs {
     }
 }
 
-fn expiry(token: &ApiTokenInfo) -> String {
+fn format_expiry(token: &ApiTokenInfo) -> String {
     date_time(Wall::from_seconds(token.expires))
 }
 
@@ -116,7 +118,7 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
         return show::json(&tokens.into_iter().map(|(_, json)| json).collect());
     }
     let rows = tokens.into_iter().map(|(token, mut row)| {
-        row["expires"] = expiry(&token).into();
+        row["expires"] = format_expiry(&token).into();
         row
     });
     show::table(
@@ -126,7 +128,7 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 /// The path of the token with this ID or name. A name refers to the active token that has it, or else to the newest.
-async fn path_of(node: &RemoteNode, name: &str) -> Result<String, Failure> {
+async fn resolve_token_path(node: &RemoteNode, name: &str) -> Result<String, Failure> {
     let name = match api_token_id(name) {
         Some(id) => id,
         None if name.starts_with(API_TOKEN_PREFIX) => "",
@@ -141,5 +143,5 @@ async fn path_of(node: &RemoteNode, name: &str) -> Result<String, Failure> {
     }
     let token = active.first().copied().or_else(|| named().max_by_key(|token| token.created));
     let unknown = || Failure::Failed(format!("API token {name:?} not found: see `symbolon token list`"));
-    Ok(format!("{PATH}/{}", segment(&token.ok_or_else(unknown)?.id)))
+    Ok(format!("{PATH}/{}", path_segment(&token.ok_or_else(unknown)?.id)))
 }

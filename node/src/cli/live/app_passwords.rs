@@ -7,9 +7,9 @@ use symbolon_core::login::is_app_password;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
-use super::{WaitArgs, change};
+use super::{WaitArgs, apply_change};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -36,15 +36,15 @@ pub(in crate::cli) enum AppPasswordCommand {
 
 impl AppPasswordCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let path = |user: &str| format!("/api/admin/users/{}/app-passwords", segment(user));
+        let path = |user: &str| format!("/api/admin/users/{}/app-passwords", path_segment(user));
         match self {
             AppPasswordCommand::List { user } => {
-                let reply = node.ask(("GET", &path(&user)), None).await?;
+                let reply = node.call(("GET", &path(&user)), None).await?;
                 let AppPasswordList { app_passwords } = reply.decode()?;
                 if node.json {
                     return show::json(&reply.json["app_passwords"]);
                 }
-                let rows: Vec<Value> = app_passwords.iter().map(row).collect();
+                let rows: Vec<Value> = app_passwords.iter().map(table_row).collect();
                 show::table(&["id", "name", "app", "status", "created", "expires"].map(field), &rows)
             }
             // A URL may be logged, so it must not contain a password.
@@ -53,16 +53,18 @@ impl AppPasswordCommand {
             }
             AppPasswordCommand::Revoke { user, id, wait, .. } => {
                 let (path, done) = match id {
-                    Some(id) => (format!("{}/{}", path(&user), segment(&id)), "revoked the app password".to_owned()),
+                    Some(id) => {
+                        (format!("{}/{}", path(&user), path_segment(&id)), "revoked the app password".to_owned())
+                    }
                     None => (path(&user), format!("revoked all app passwords of {user}")),
                 };
-                change(node, ("DELETE", &path), None, &wait, &done).await.map(drop)
+                apply_change(node, ("DELETE", &path), None, &wait, &done).await.map(drop)
             }
         }
     }
 }
 
-fn row(password: &AppPasswordInfo) -> Value {
+fn table_row(password: &AppPasswordInfo) -> Value {
     let date = |seconds| date_time(Wall::from_seconds(seconds));
     json!({
         "id": password.id,

@@ -7,18 +7,20 @@ use serde_json::{Map, Value, json};
 use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::state::AppProtocol;
 
-use super::connection::{GlobalArgs, RemoteNode, segment};
-use super::fields::FOR;
+use super::connection::{GlobalArgs, RemoteNode, path_segment};
+use super::fields::ACCESS_FIELD;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::recipes::load_recipe;
 use super::settings::{common_values, print_filled, print_notes, print_settings, use_realm_urls};
-use super::{AppliedChange, WaitArgs, change, clients, rejection, replication_note, show, submit};
+use super::{AppliedChange, WaitArgs, apply_change, clients, rejection, replication_note, show, submit_change};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
-use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slug};
+use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slugify};
 use symbolon_server::recipes::protocols;
-use symbolon_server::recipes::values::{self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random};
-use symbolon_server::recipes::{Addresses, Recipe, RenderContext, Values, nearest};
+use symbolon_server::recipes::values::{
+    self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random_key,
+};
+use symbolon_server::recipes::{AddressCount, Recipe, RecipeValues, RenderContext, suggest_name};
 
 /// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
 pub(super) const NO_RECIPE: &str = "none";
@@ -76,7 +78,7 @@ impl AppCommand {
         match self {
             AppCommand::Add(add) => add.run(node, globals).await,
             AppCommand::Logo(logo) => logo.run(node).await,
-            AppCommand::Settings { name, way } => settings(node, globals, &name, way).await,
+            AppCommand::Settings { name, way } => print_app_settings(node, globals, &name, way).await,
             AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
                 delete(node, &id, &wait).await
             }
@@ -96,11 +98,11 @@ impl AppCommand {
 impl AddAppArgs {
     async fn run(self, node: &RemoteNode, globals: &GlobalArgs) -> Result<(), Failure> {
         let (fields, addresses): (Vec<String>, Vec<String>) =
-            self.more.iter().cloned().partition(|one| is_field(one));
+            self.more.iter().cloned().partition(|one| is_assignment(one));
         let (named, rest): (Vec<String>, Vec<String>) =
             fields.into_iter().partition(|one| one.starts_with("recipe="));
         let named = named.last().map(|field| field["recipe=".len()..].to_owned());
-        let name = named.clone().unwrap_or_else(|| slug(&self.name));
+        let name = named.clone().unwrap_or_else(|| slugify(&self.name));
         let recipe = load_recipe(&name)?;
         // An OpenID Connect recipe has precedence over another protocol's recipe of the same name.
         let by_recipe = || {
@@ -115,30 +117,32 @@ impl AddAppArgs {
         {
             let arguments =
                 AddArguments { recipe: named, addresses, fields: clients::known_fields().parse_new(&rest)? };
-            return protocol_apps::add((node, globals), &self, protocol, arguments).await;
+            return protocol_apps::register_app((node, globals), &self, protocol, arguments).await;
         }
         if recipe.is_none() && named.is_some() && name != NO_RECIPE {
             return Err(Failure::Usage(format!("recipe {name:?} not found: see `symbolon recipe list`")));
         }
-        let addresses = addresses.iter().map(|address| connect::origin(address)).collect::<Result<Vec<String>, _>>();
+        let addresses =
+            addresses.iter().map(|address| connect::normalize_origin(address)).collect::<Result<Vec<String>, _>>();
         let addresses = addresses.map_err(Failure::Usage)?;
         let (chosen, rest) = match &recipe {
-            Some(recipe) => split_choices(recipe, Values::new(), rest)?,
-            None => (Values::new(), rest),
+            Some(recipe) => split_choices(recipe, RecipeValues::new(), rest)?,
+            None => (RecipeValues::new(), rest),
         };
         let mut typed = clients::known_fields().parse_new(&rest)?;
         let id = typed.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
-        let id = id.unwrap_or_else(|| slug(&self.name));
+        let id = id.unwrap_or_else(|| slugify(&self.name));
         let Some(recipe) = &recipe else {
-            return self.without_recipe(node, globals, id, typed, addresses).await;
+            return self.add_without_recipe(node, globals, id, typed, addresses).await;
         };
         check_addresses(recipe, &self.name, &addresses)?;
-        recipe.check_way(self.way.as_deref()).map_err(Failure::Usage)?;
-        let title = if slug(&self.name) == name { &recipe.title } else { &self.name };
-        self.by_recipe(node, globals, ConnectRequest { recipe, name, id, title, addresses, chosen, typed }).await
+        recipe.check_method(self.way.as_deref()).map_err(Failure::Usage)?;
+        let title = if slugify(&self.name) == name { &recipe.title } else { &self.name };
+        self.add_from_recipe(node, globals, ConnectRequest { recipe, name, id, title, addresses, chosen, typed })
+            .await
     }
 
-    async fn by_recipe(
+    async fn add_from_recipe(
         &self,
         node: &RemoteNode,
         globals: &GlobalArgs,
@@ -150,7 +154,7 @@ impl AddAppArgs {
         let (mut outcome, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
         for (suffix, profile) in request.profiles(&values).map_err(Failure::Usage)? {
             let (id, prefix) = id_and_prefix(&request.id, &suffix);
-            let (client, applied) = register(node, &id, profile, &self.wait).await?;
+            let (client, applied) = register_client(node, &id, profile, &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
             outcome = outcome.and(applied.replicated);
             unrestricted.extend(client.groups.is_none().then(|| id.clone()));
@@ -158,9 +162,9 @@ impl AddAppArgs {
             values.extend(client_secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
             first.get_or_insert(client);
         }
-        for (group, body) in request.groups() {
-            let path = format!("/api/admin/groups/{}", segment(group));
-            let saved = submit(node, ("PUT", &path), Some(&body), &self.wait).await;
+        for (group, body) in request.role_groups() {
+            let path = format!("/api/admin/groups/{}", path_segment(group));
+            let saved = submit_change(node, ("PUT", &path), Some(&body), &self.wait).await;
             let Ok(AppliedChange { receipt, replicated, .. }) = saved else {
                 outcome = outcome.and(saved.map(drop));
                 continue;
@@ -170,11 +174,12 @@ impl AddAppArgs {
                 show::line(&format!("saved group {group}{}", replication_note(node, &receipt).await))?;
             }
         }
-        let admitted = request.recipe.admitted_groups(&request.chosen).filter(|_| !request.typed.contains_key(FOR));
+        let admitted =
+            request.recipe.admitted_groups(&request.chosen).filter(|_| !request.typed.contains_key(ACCESS_FIELD));
         let mut rule = first.and_then(|client| client.groups);
         if let Some(groups) = &admitted {
             for id in &unrestricted {
-                match restrict(node, id, groups, &self.wait).await {
+                match apply_default_rule(node, id, groups, &self.wait).await {
                     Ok(Some(applied)) => {
                         outcome = outcome.and(applied.replicated);
                         rule.get_or_insert_with(|| groups.clone());
@@ -185,11 +190,11 @@ impl AddAppArgs {
                 }
             }
         }
-        let filling = RenderContext { values, way: self.way.clone(), draw: Some(random), has_private_ca: false };
-        print_settings(node, globals, request.recipe, filling).await?;
+        let context = RenderContext { values, way: self.way.clone(), draw: Some(random_key), has_private_ca: false };
+        print_settings(node, globals, request.recipe, context).await?;
         if !node.json {
             print_notes(node, globals, request.recipe, &request.id, &request.chosen).await?;
-            if !request.typed.contains_key(FOR) {
+            if !request.typed.contains_key(ACCESS_FIELD) {
                 show::line(&access_note(&request.id, rule, admitted.as_ref()))?;
             }
         }
@@ -197,7 +202,7 @@ impl AddAppArgs {
     }
 
     /// Connects an app without a recipe, with the settings that most apps need.
-    async fn without_recipe(
+    async fn add_without_recipe(
         &self,
         node: &RemoteNode,
         globals: &GlobalArgs,
@@ -219,9 +224,9 @@ impl AddAppArgs {
         let mut values = common_values(node, globals, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
-        let names_rule = profile.contains_key(FOR);
+        let names_rule = profile.contains_key(ACCESS_FIELD);
         connect::with_defaults(&mut profile, &values);
-        let (client, applied) = register(node, &id, profile, &self.wait).await?;
+        let (client, applied) = register_client(node, &id, profile, &self.wait).await?;
         let ClientSecret { client_secret, .. } = applied.reply.decode()?;
         values.insert("id".into(), id.clone());
         values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
@@ -234,7 +239,7 @@ impl AddAppArgs {
 
     fn no_recipe_error(&self) -> Failure {
         let name = &self.name;
-        let hint = nearest(&slug(name)).map(|known| format!(" (did you mean {known}?)")).unwrap_or_default();
+        let hint = suggest_name(&slugify(name)).map(|known| format!(" (did you mean {known}?)")).unwrap_or_default();
         Failure::Usage(format!(
             "no recipe found for {name}{hint}: pass the redirect URI from the app's documentation, as \
              in `symbolon app add {name} https://app.example/callback`, or \
@@ -254,7 +259,8 @@ fn is_oauth(fields: &[String], addresses: &[String], names_recipe: bool) -> bool
         let typed = clients::known_fields().parse_new(std::slice::from_ref(field)).unwrap_or_default();
         typed.contains_key("redirect_uris") || typed.contains_key("grant_types")
     };
-    let is_redirect_uri = |address: &String| connect::origin(address).is_ok_and(|address| has_path(&address));
+    let is_redirect_uri =
+        |address: &String| connect::normalize_origin(address).is_ok_and(|address| has_path(&address));
     !names_recipe && (fields.iter().any(has_grants) || addresses.iter().any(is_redirect_uri))
 }
 
@@ -267,7 +273,7 @@ fn check_no_format(id: &str, way: Option<&str>) -> Result<(), Failure> {
 }
 
 /// Registers a client under an id.
-pub(super) async fn register(
+pub(super) async fn register_client(
     node: &RemoteNode,
     id: &str,
     mut profile: Map<String, Value>,
@@ -276,7 +282,7 @@ pub(super) async fn register(
     profile.insert("client_id".into(), json!(id));
     let recipe = if profile.contains_key("recipe") { format!(" recipe={id}") } else { String::new() };
     let endpoint = ("POST", "/api/admin/clients");
-    let registered = submit(node, endpoint, Some(&Value::Object(profile)), wait).await;
+    let registered = submit_change(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let applied = registered.map_err(|failure| match failure {
         Failure::Rejected(error) if error.error == "exists" => Failure::Failed(format!(
             "{}; choose a different name, for example: symbolon app add {id}-2 …{recipe}",
@@ -288,7 +294,7 @@ pub(super) async fn register(
         show::line(&format!("registered {id}{}", replication_note(node, &applied.receipt).await))?;
     }
     let client = applied.reply.decode()?;
-    clients::warn(node, &client).await;
+    clients::print_warnings(node, &client).await;
     Ok((client, applied))
 }
 
@@ -296,15 +302,15 @@ pub(super) async fn register(
 /// registration shows whether the client inherited a rule, which the default must not replace.
 ///
 /// Returns `None`, after a warning, if the node refuses the rule, as it does while an older node is a member.
-async fn restrict(
+async fn apply_default_rule(
     node: &RemoteNode,
     id: &str,
     groups: &BTreeSet<String>,
     wait: &WaitArgs,
 ) -> Result<Option<AppliedChange>, Failure> {
-    let path = format!("/api/admin/clients/{}", segment(id));
-    match submit(node, ("PATCH", &path), Some(&json!({ FOR: groups })), wait).await {
-        Err(Failure::Rejected(error)) if rejection::invalid_field(&error) == Some(FOR) => {
+    let path = format!("/api/admin/clients/{}", path_segment(id));
+    match submit_change(node, ("PATCH", &path), Some(&json!({ ACCESS_FIELD: groups })), wait).await {
+        Err(Failure::Rejected(error)) if rejection::invalid_field(&error) == Some(ACCESS_FIELD) => {
             let problem = error.message;
             let groups = Vec::from_iter(groups.iter().cloned()).join(",");
             eprintln!(
@@ -319,7 +325,7 @@ async fn restrict(
 
 /// The IDs of the additional clients that an app's recipe registered.
 async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
-    let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
+    let path = |id: &str| format!("/api/admin/clients/{}", path_segment(id));
     let client: ClientResponse = node.get(&path(id)).await?;
     let recipe = client
         .recipe
@@ -329,7 +335,7 @@ async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failu
     let suffixes = recipe.iter().flat_map(|recipe| &recipe.client).map(|client| client.suffix.as_str());
     let mut existing = Vec::new();
     for id in suffixes.filter(|suffix| !suffix.is_empty()).map(|suffix| format!("{id}-{suffix}")) {
-        if node.ask(("GET", &path(&id)), None).await.is_ok() {
+        if node.call(("GET", &path(&id)), None).await.is_ok() {
             existing.push(id);
         }
     }
@@ -338,18 +344,23 @@ async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failu
 
 /// Deletes an app, with the further clients that its recipe registered.
 async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
-    let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
+    let path = |id: &str| format!("/api/admin/clients/{}", path_segment(id));
     for extra in extra_clients(node, id).await? {
-        change(node, ("DELETE", &path(&extra)), None, wait, &format!("deleted {extra}")).await?;
+        apply_change(node, ("DELETE", &path(&extra)), None, wait, &format!("deleted {extra}")).await?;
     }
-    change(node, ("DELETE", &path(id)), None, wait, &format!("deleted {id}")).await.map(drop)
+    apply_change(node, ("DELETE", &path(id)), None, wait, &format!("deleted {id}")).await.map(drop)
 }
 
-async fn settings(node: &RemoteNode, globals: &GlobalArgs, name: &str, way: Option<String>) -> Result<(), Failure> {
+async fn print_app_settings(
+    node: &RemoteNode,
+    globals: &GlobalArgs,
+    name: &str,
+    way: Option<String>,
+) -> Result<(), Failure> {
     let name = &*clients::resolve_id(node, name).await?;
-    let reply = node.ask(("GET", &format!("/api/admin/clients/{}", segment(name))), None).await?;
+    let reply = node.call(("GET", &format!("/api/admin/clients/{}", path_segment(name))), None).await?;
     let client: ClientResponse = reply.decode()?;
-    let mut chosen: Values = client.recipe.unwrap_or_default();
+    let mut chosen: RecipeValues = client.recipe.unwrap_or_default();
     let has_secret = client.token_endpoint_auth_method.starts_with("client_secret");
     if has_secret {
         eprintln!(
@@ -395,7 +406,11 @@ async fn settings(node: &RemoteNode, globals: &GlobalArgs, name: &str, way: Opti
 }
 
 /// Splits the arguments into the values of a recipe's roles and parameters, and the remaining fields.
-fn split_choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Result<(Values, Vec<String>), Failure> {
+fn split_choices(
+    recipe: &Recipe,
+    mut chosen: RecipeValues,
+    fields: Vec<String>,
+) -> Result<(RecipeValues, Vec<String>), Failure> {
     let is_known = |name: &str| recipe.ask.contains_key(name) || recipe.role.iter().any(|role| role.name == name);
     let mut rest = Vec::new();
     for field in fields {
@@ -421,19 +436,19 @@ fn split_choices(recipe: &Recipe, mut chosen: Values, fields: Vec<String>) -> Re
 }
 
 fn check_addresses(recipe: &Recipe, name: &str, addresses: &[String]) -> Result<(), Failure> {
-    if recipe.addresses.takes(addresses.len()) {
+    if recipe.addresses.allows_count(addresses.len()) {
         return Ok(());
     }
     let more = recipe.required();
     let message = match recipe.addresses {
-        Addresses::None => format!("{} does not accept a URL: symbolon app add {name}{more}", recipe.title),
-        Addresses::One => {
+        AddressCount::None => format!("{} does not accept a URL: symbolon app add {name}{more}", recipe.title),
+        AddressCount::One => {
             format!(
                 "{0} requires exactly one URL: symbolon app add {name} https://{name}.example.org{more}",
                 recipe.title
             )
         }
-        Addresses::Several => format!(
+        AddressCount::Several => format!(
             "{0} requires the URL of each instance: symbolon app add {name} https://{name}-1.example.org \
              https://{name}-2.example.org{more}",
             recipe.title
@@ -444,7 +459,7 @@ fn check_addresses(recipe: &Recipe, name: &str, addresses: &[String]) -> Result<
 
 /// Warns about an issuer at `localhost` for an app on another machine. The app's server requests tokens from the issuer, and `localhost` would lead
 /// it to itself.
-fn warn_of_loopback(values: &Values) {
+fn warn_of_loopback(values: &RecipeValues) {
     let is_loopback = |address: &String| Target::parse(address).is_ok_and(|target| target.is_loopback());
     if let (Some(issuer), Some(address)) = (values.get("issuer"), values.get("address"))
         && is_loopback(issuer)
@@ -458,7 +473,7 @@ fn warn_of_loopback(values: &Values) {
 }
 
 /// Whether an argument has the form name=value. A URL may also contain `=`, but only after a colon or slash.
-fn is_field(typed: &str) -> bool {
+fn is_assignment(typed: &str) -> bool {
     typed.split_once('=').is_some_and(|(name, _)| !name.contains(['/', ':']))
 }
 

@@ -108,7 +108,7 @@ impl AuditArgs {
             nodes,
             ..AuditQuery::default()
         };
-        let fetch = async |query: &str| node.ask(("GET", &format!("/api/admin/audit?{query}")), None).await;
+        let fetch = async |query: &str| node.call(("GET", &format!("/api/admin/audit?{query}")), None).await;
         let warning = |name: &str, reason: &str| {
             let (name, reason) = (show::printable(name), show::printable(reason));
             format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {reason}")
@@ -138,7 +138,7 @@ impl AuditArgs {
             let mut more = log.gaps.unwrap_or_else(|| vec![older]);
             more.retain(|gap| !log.silent.iter().flatten().any(|silent| gap.node.as_ref() == Some(&silent.node)));
             AuditGap::merge(&mut gaps, more);
-            lines.extend(reply.items("lines")?);
+            lines.extend(reply.decode_items("lines")?);
             match log.next.as_deref().and_then(|next| next.split_once('?')) {
                 Some((_, query)) if lines.len() <= limit => reply = fetch(query).await?,
                 _ => break lines.len() > limit || log.lines.len() == PAGE_SIZE,
@@ -154,7 +154,7 @@ impl AuditArgs {
         }
         lines.reverse();
         if let Some(name) = self.user.as_ref().or(self.subject.as_ref()).filter(|_| !node.json) {
-            lines.iter_mut().for_each(|(_, line)| prioritize(line, name));
+            lines.iter_mut().for_each(|(_, line)| sort_matching_changes_first(line, name));
         }
         Ok((lines, silent))
     }
@@ -165,9 +165,9 @@ impl AuditArgs {
         // Lines that exist already are not new, even if the limit keeps them out of the first output.
         let (existing, _) = self.read(node, Some(from), MAX_PER_POLL).await?;
         let (mut lines, mut now_silent) = self.read(node, since, self.limit).await?;
-        let mut printed: BTreeSet<_> = existing.iter().map(key).collect();
+        let mut printed: BTreeSet<_> = existing.iter().map(dedup_key).collect();
         for line in &lines {
-            printed.remove(&key(line));
+            printed.remove(&dedup_key(line));
         }
         let (mut silent, mut complete_until) = (Vec::new(), from);
         loop {
@@ -176,7 +176,7 @@ impl AuditArgs {
             }
             silent = now_silent;
             for line in lines {
-                if !printed.insert(key(&line)) {
+                if !printed.insert(dedup_key(&line)) {
                     continue;
                 }
                 let text = if node.json { line.1.to_string() } else { format_line(line) };
@@ -193,7 +193,7 @@ impl AuditArgs {
             from = now().seconds().saturating_sub(MAX_LAG_S);
             (lines, now_silent) = self.read(node, Some(from), MAX_PER_POLL).await?;
             // A node that has returned may have entries from the whole outage.
-            if has_returned(&silent, &now_silent) {
+            if has_notice_ended(&silent, &now_silent) {
                 (lines, now_silent) = self.read(node, Some(complete_until), MAX_LIMIT as u32).await?;
             }
         }
@@ -201,12 +201,12 @@ impl AuditArgs {
 }
 
 /// Whether a notice has ended, even if another has begun.
-fn has_returned(before: &[String], now: &[String]) -> bool {
+fn has_notice_ended(before: &[String], now: &[String]) -> bool {
     before.iter().any(|notice| !now.contains(notice))
 }
 
 /// Moves the changes of the searched object to the front, because the table shows only the first few.
-fn prioritize(line: &mut Value, name: &str) {
+fn sort_matching_changes_first(line: &mut Value, name: &str) {
     let id = |change: &Value| Some(change["object"].as_str()?.split_once('/')?.1.eq_ignore_ascii_case(name));
     if let Some(changes) = line.get_mut("changes").and_then(Value::as_array_mut) {
         changes.sort_by_key(|change| id(change) != Some(true) && change["old"] != name && change["new"] != name);
@@ -235,7 +235,7 @@ fn describe_gap(gap: &AuditGap) -> String {
 }
 
 /// Identifies an entry across requests.
-fn key((line, json): &(AuditLine, Value)) -> (u64, String) {
+fn dedup_key((line, json): &(AuditLine, Value)) -> (u64, String) {
     let fields = || ["where", "actor", "action", "subject", "session", "users"].map(|name| json[name].to_string());
     (line.at_ms, json["entry_id"].as_str().map_or_else(|| fields().concat(), str::to_owned))
 }
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn recovered_node_is_detected_while_another_becomes_unreachable() {
         let both = ["n2", "n3"].map(String::from);
-        assert!(has_returned(&both[..1], &both[1..]) && !has_returned(&both[..1], &both));
+        assert!(has_notice_ended(&both[..1], &both[1..]) && !has_notice_ended(&both[..1], &both));
     }
 
     #[test]
@@ -322,7 +322,7 @@ mod tests {
         let changes =
             ["users/noah", "users/tom"].map(|user| json!({ "object": user, "field": "offboarding", "new": 0 }));
         let mut line = json!({ "changes": changes });
-        prioritize(&mut line, "tom");
+        sort_matching_changes_first(&mut line, "tom");
         let text = describe_changes(line["changes"].as_array().unwrap());
         assert!(text.starts_with("users/tom") && text.contains("Jan 1970"), "{text}");
     }

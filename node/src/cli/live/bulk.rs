@@ -7,8 +7,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use symbolon_api::bulk::{
-    BulkAction, BulkRequest, BulkResult, DEFERRAL_PAUSE_S, ORDERS, PlannedRow, UpdatePlan, UpdateRow, UpdateRows,
-    UserMatches, UserQuery, UserSummary, sort_key,
+    BulkAction, BulkRequest, BulkResult, DEFERRAL_PAUSE_S, PlannedRow, SORT_ORDERS, UpdatePlan, UpdateRow,
+    UpdateRows, UserMatches, UserQuery, UserSummary, sort_key,
 };
 use symbolon_core::admin::UserStatus;
 use symbolon_core::state::name::normalize_name;
@@ -16,9 +16,9 @@ use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 use symbolon_server::http::users_csv;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field, printable};
-use super::{WaitArgs, query_string, submit};
+use super::{WaitArgs, query_string, submit_change};
 use crate::cli::{Failure, confirm, print};
 
 /// A request for a plan takes no further row beyond this size, which is half of what a node accepts.
@@ -42,7 +42,7 @@ impl UserFilter {
     }
 
     /// The matching users: all of them, or with a name at most one.
-    async fn fetch(&self, node: &RemoteNode, user: &str) -> Result<Vec<UserSummary>, Failure> {
+    async fn fetch_users(&self, node: &RemoteNode, user: &str) -> Result<Vec<UserSummary>, Failure> {
         let (status, group) = (self.status.clone().unwrap_or_default(), self.group.clone().unwrap_or_default());
         let (mut query, mut users) =
             (UserQuery { user: user.to_owned(), status, group, after: String::new() }, Vec::new());
@@ -58,7 +58,7 @@ impl UserFilter {
 /// Fails on an older node. Other requests cannot distinguish its 404 from that for an unknown user or group.
 pub(super) async fn require_support(node: &RemoteNode) -> Result<(), Failure> {
     let query = query_string(&UserQuery { after: char::MAX.into(), ..UserQuery::default() });
-    node.ask_new_route(("GET", &format!("/api/admin/bulk/users?{query}")), None).await.map(drop)
+    node.call_new_route(("GET", &format!("/api/admin/bulk/users?{query}")), None).await.map(drop)
 }
 
 #[derive(Args)]
@@ -66,7 +66,7 @@ pub(in crate::cli) struct UserListArgs {
     #[command(flatten)]
     filter: UserFilter,
     /// The order of the users.
-    #[arg(long, value_name = "ORDER", value_parser = ORDERS)]
+    #[arg(long, value_name = "ORDER", value_parser = SORT_ORDERS)]
     sort: Option<String>,
     /// Print a CSV file, which `symbolon import csv` can read.
     #[arg(long)]
@@ -83,7 +83,7 @@ impl UserListArgs {
             return Err(Failure::Usage("--csv and --json both set the format: use only one".into()));
         }
         require_support(node).await?;
-        let mut users = self.filter.fetch(node, "").await?;
+        let mut users = self.filter.fetch_users(node, "").await?;
         users.sort_by_cached_key(|user| {
             let name = user.profile.get("name").and_then(Value::as_str).unwrap_or(&user.current_username);
             sort_key(self.sort.as_deref().unwrap_or_default(), &user.current_username, name, user.last_sign_in)
@@ -122,17 +122,17 @@ impl UserListArgs {
 #[derive(Subcommand)]
 pub(in crate::cli) enum BulkCommand {
     /// Invite the users who are not set up, unless they were emailed a valid invitation.
-    Invite(Selection),
+    Invite(UserSelection),
     /// Invite the users who are not set up, even if they have a valid invitation.
-    Resend(Selection),
+    Resend(UserSelection),
     /// Add the users to a group.
     AddGroup(GroupSelection),
     /// Remove the users from a group.
     RemoveGroup(GroupSelection),
     /// Disable the users, and revoke their sessions. Administrators are refused.
-    Disable(Selection),
+    Disable(UserSelection),
     /// Enable the users. Users with a role are refused.
-    Enable(Selection),
+    Enable(UserSelection),
 }
 
 #[derive(Args)]
@@ -141,11 +141,11 @@ pub(in crate::cli) struct GroupSelection {
     #[arg(value_name = "GROUP")]
     target: String,
     #[command(flatten)]
-    selection: Selection,
+    selection: UserSelection,
 }
 
 #[derive(Args)]
-pub(in crate::cli) struct Selection {
+pub(in crate::cli) struct UserSelection {
     /// The usernames, unless --status or --group selects the users.
     #[arg(value_name = "USER", conflicts_with_all = ["status", "group"])]
     users: Vec<String>,
@@ -171,7 +171,7 @@ impl BulkCommand {
             BulkCommand::Disable(selection) => ("disable", String::new(), selection),
             BulkCommand::Enable(selection) => ("enable", String::new(), selection),
         };
-        let Selection { users: names, filter, plan, yes, wait } = selection;
+        let UserSelection { users: names, filter, plan, yes, wait } = selection;
         // An empty name, as from an unset shell variable, would select all users.
         if names.is_empty() && filter.is_empty() || names.iter().any(String::is_empty) {
             return Err(Failure::Usage("name the users, or select them with --status or --group".into()));
@@ -182,27 +182,28 @@ impl BulkCommand {
         wait.query()?;
         require_support(node).await?;
         if !group.is_empty() {
-            node.ask(("GET", &format!("/api/admin/groups/{}", segment(&group))), None).await?;
+            node.call(("GET", &format!("/api/admin/groups/{}", path_segment(&group))), None).await?;
         }
         let mut run = BulkRun::new(node, &wait);
-        let mut users = if names.is_empty() { filter.fetch(node, "").await? } else { Vec::new() };
+        let mut users = if names.is_empty() { filter.fetch_users(node, "").await? } else { Vec::new() };
         for name in &names {
-            match filter.fetch(node, name).await {
+            match filter.fetch_users(node, name).await {
                 Ok(found) => users.extend(found),
-                Err(failure) => run.report("", name, &BulkResult::new("failed", failure.message()))?,
+                Err(failure) => run.report_result("", name, &BulkResult::new("failed", failure.message()))?,
             }
         }
-        let requests = requests(users, action, &group);
+        let requests = build_requests(users, action, &group);
         if plan {
             if node.json {
                 show::json(&json!(requests))?
             } else {
-                print(&describe(&requests))?
+                print(&describe_requests(&requests))?
             }
             return run.finish();
         }
-        let question = format!("{}Apply `{action}` to these users ({})?", describe(&requests), requests.len());
-        if !yes && !requests.is_empty() && !confirm::ask(&question)? {
+        let question =
+            format!("{}Apply `{action}` to these users ({})?", describe_requests(&requests), requests.len());
+        if !yes && !requests.is_empty() && !confirm::prompt_yes_no(&question)? {
             return Err(Failure::Failed("canceled; nothing was changed".into()));
         }
         run.apply(&requests).await?;
@@ -213,16 +214,16 @@ impl BulkCommand {
     }
 }
 
-fn requests(users: Vec<UserSummary>, action: &str, group: &str) -> Vec<BulkRequest> {
+fn build_requests(users: Vec<UserSummary>, action: &str, group: &str) -> Vec<BulkRequest> {
     let request = |user: UserSummary| {
-        let action = BulkAction::named(action, group, user.invitation.map(|it| it.created_ms))?;
+        let action = BulkAction::from_name(action, group, user.invitation.map(|it| it.created_ms))?;
         Some(BulkRequest { username: user.username, sub: user.sub, action })
     };
     users.into_iter().filter_map(request).collect()
 }
 
 /// The users, each with their differences.
-pub(super) fn describe(requests: &[BulkRequest]) -> String {
+pub(super) fn describe_requests(requests: &[BulkRequest]) -> String {
     let mut text = String::new();
     for BulkRequest { username, action, .. } in requests {
         text += &format!("{}\n", printable(username));
@@ -239,7 +240,7 @@ pub(super) async fn plan_updates(node: &RemoteNode, all: Vec<UpdateRow>) -> Resu
         rows.push(row);
         if bytes >= PLAN_BYTES || number == count {
             let body = json!(UpdateRows { rows: std::mem::take(&mut rows) });
-            let reply = node.ask_new_route(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
+            let reply = node.call_new_route(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
             planned.extend(reply.decode::<UpdatePlan>()?.rows);
             bytes = 0;
         }
@@ -248,12 +249,15 @@ pub(super) async fn plan_updates(node: &RemoteNode, all: Vec<UpdateRow>) -> Resu
 }
 
 /// The invitations for the users with these normalized names who are enabled, but cannot sign in.
-pub(super) async fn invitations(node: &RemoteNode, names: &BTreeSet<String>) -> Result<Vec<BulkRequest>, Failure> {
-    let mut users = UserFilter { status: Some("not-set-up".into()), group: None }.fetch(node, "").await?;
+pub(super) async fn plan_invitations(
+    node: &RemoteNode,
+    names: &BTreeSet<String>,
+) -> Result<Vec<BulkRequest>, Failure> {
+    let mut users = UserFilter { status: Some("not-set-up".into()), group: None }.fetch_users(node, "").await?;
     users.retain(|user| {
         [&user.username, &user.current_username].iter().any(|name| names.contains(&normalize_name(name)))
     });
-    Ok(requests(users, "invite", ""))
+    Ok(build_requests(users, "invite", ""))
 }
 
 /// Sends requests, and reports their outcomes.
@@ -289,7 +293,7 @@ impl<'a> BulkRun<'a> {
             if deferred > 0 {
                 result.outcome = "failed".to_owned();
             }
-            self.report(&format!("[{}/{}] ", index + 1, requests.len()), &request.username, &result)?;
+            self.report_result(&format!("[{}/{}] ", index + 1, requests.len()), &request.username, &result)?;
         }
         Ok(())
     }
@@ -298,14 +302,14 @@ impl<'a> BulkRun<'a> {
         let (endpoint, body) = (("POST", "/api/admin/bulk/apply"), json!(request));
         // By default, commands wait for all peers, so an unreachable one would delay every user.
         let applied = match (&self.wait.wait, self.wait.timeout) {
-            (None, None) => super::read_receipt(self.node.ask(endpoint, Some(&body)).await?, self.wait)?,
-            _ => submit(self.node, endpoint, Some(&body), self.wait).await?,
+            (None, None) => super::read_receipt(self.node.call(endpoint, Some(&body)).await?, self.wait)?,
+            _ => submit_change(self.node, endpoint, Some(&body), self.wait).await?,
         };
         self.lagging = applied.replicated.err().or(self.lagging.take());
         Ok(applied.reply.decode()?)
     }
 
-    fn report(&mut self, progress: &str, user: &str, result: &BulkResult) -> Result<(), Failure> {
+    fn report_result(&mut self, progress: &str, user: &str, result: &BulkResult) -> Result<(), Failure> {
         *self.totals.entry(result.outcome.clone()).or_default() += 1;
         if self.node.json {
             let mut line = json!(result);

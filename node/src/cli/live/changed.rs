@@ -56,7 +56,7 @@ impl SinceArgs {
         for _ in 0..MAX_PAGES {
             let log: AuditLog = node.get(&format!("/api/admin/audit?{}", query_string(&query))).await?;
             let lines = log.lines;
-            lines.iter().for_each(|line| changed.add(line, suspects));
+            lines.iter().for_each(|line| changed.add_entry(line, suspects));
             match lines.last().filter(|_| lines.len() == PAGE_SIZE) {
                 Some(last) => query.before = Some(last.id),
                 None => {
@@ -70,7 +70,7 @@ impl SinceArgs {
 }
 
 impl ChangeReport {
-    fn add(&mut self, line: &AuditLine, suspects: &[&str]) {
+    fn add_entry(&mut self, line: &AuditLine, suspects: &[&str]) {
         if line.refused.is_some() {
             return;
         }
@@ -87,7 +87,7 @@ impl ChangeReport {
     }
 
     /// Prints the entries.
-    pub(super) fn show(&self, node: &RemoteNode) -> Result<(), Failure> {
+    pub(super) fn print_entries(&self, node: &RemoteNode) -> Result<(), Failure> {
         let row = |(name, entry): (&String, &ChangedSubject)| {
             let at = date_time(Wall(entry.last_ms));
             json!({ "entry": name, "changed": at, "changed_ms": entry.last_ms, "by": entry.actors, "suspect": entry.is_suspect })

@@ -8,15 +8,18 @@ use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::apps::is_foreign_field;
 use symbolon_core::state::{AppProtocol, AppRule, Client, schema_of};
 
-use super::connection::{RemoteNode, segment};
-use super::fields::{self, FOR, Fields};
+use super::connection::{RemoteNode, path_segment};
+use super::fields::{self, ACCESS_FIELD, FieldSchema};
 use super::protocol_apps::import_metadata;
 use super::show::{self, column};
-use super::{AppliedChange, UNCHANGED, WaitArgs, change, change_or, edit, fetch_all, replication_note, submit};
+use super::{
+    AppliedChange, UNCHANGED, WaitArgs, apply_change, apply_change_or, edit, fetch_all, replication_note,
+    submit_change,
+};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 use symbolon_server::recipes::connect::ACCESS_RULE_FIELDS;
-use symbolon_server::recipes::protocols::{METADATA_FIELD, selected_by};
+use symbolon_server::recipes::protocols::{METADATA_FIELD, protocol_from_fields};
 
 /// The fields that can be set for a new client beside its profile.
 pub(super) const CREDENTIAL_FIELDS: [&str; 2] = ["client_id", "client_secret"];
@@ -92,7 +95,7 @@ pub(in crate::cli) enum RegisteredClientCommand {
 
 /// Resolves the typed text to a client id. The text is an id, or a name that only one app has.
 pub(super) async fn resolve_id(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
-    let by_id = format!("/api/admin/clients/{}", segment(typed));
+    let by_id = format!("/api/admin/clients/{}", path_segment(typed));
     if node.send(&node.origin, ("GET", &by_id), None).await.map_err(Failure::Failed)?.status != 404 {
         return Ok(typed.to_owned());
     }
@@ -112,17 +115,19 @@ pub(super) async fn resolve_id(node: &RemoteNode, typed: &str) -> Result<String,
 }
 
 /// The fields of a client.
-pub(in crate::cli) fn known_fields() -> Fields {
+pub(in crate::cli) fn known_fields() -> FieldSchema {
     let description = "A file or https URL with the metadata of a SAML service provider";
     let metadata = json!({ "properties": { METADATA_FIELD: { "type": "string", "description": description } } });
-    Fields::in_schema(&schema_of::<Client>(), &CREDENTIAL_FIELDS).and(&schema_of::<AppRule>()).and(&metadata)
+    FieldSchema::from_schema(&schema_of::<Client>(), &CREDENTIAL_FIELDS)
+        .with_schema(&schema_of::<AppRule>())
+        .with_schema(&metadata)
 }
 
 /// The protocol that one of these field arguments selects; `None` for OpenID Connect. Arguments that are not fields
 /// are skipped, because they may be parameters of a recipe.
 pub(super) fn selected_protocol(typed: &[String]) -> Option<AppProtocol> {
     let fields = known_fields();
-    selected_by(&typed.chunks(1).filter_map(|one| fields.parse_new(one).ok()).flatten().collect())
+    protocol_from_fields(&typed.chunks(1).filter_map(|one| fields.parse_new(one).ok()).flatten().collect())
 }
 
 impl ClientCommand {
@@ -140,19 +145,20 @@ impl ClientCommand {
             return Err(Failure::Usage(format!("client_name=… differs from the name {name}: omit the field")));
         }
         import_metadata(node, &mut profile, &Value::Null).await?;
-        if profile.get("fapi2") != Some(&json!(true)) && selected_by(&profile).is_none() {
+        if profile.get("fapi2") != Some(&json!(true)) && protocol_from_fields(&profile).is_none() {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
         let done = format!("registered client {name}");
-        let applied = submit(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
+        let applied =
+            submit_change(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
         show_secret(node, &applied, &done).await?;
         applied.receipt.warning.iter().for_each(|it| eprintln!("symbolon: warning: {}", show::printable(it)));
-        warn(node, &applied.reply.decode()?).await;
+        print_warnings(node, &applied.reply.decode()?).await;
         applied.replicated
     }
 }
 
-async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> Result<(), Failure> {
+async fn update_client(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> Result<(), Failure> {
     let fields = known_fields().read(typed)?;
     let derive = async |stored: &Value| {
         let mut body = fields.applied_to(node, stored).await?;
@@ -165,9 +171,9 @@ async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> 
         import_metadata(node, &mut body, stored).await?;
         Ok(Value::Object(body))
     };
-    let path = format!("/api/admin/clients/{}", segment(id));
-    let applied = edit::update(node, ("PATCH", &path), fields.reads(), wait, derive).await?;
-    warn(node, &applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?).await;
+    let path = format!("/api/admin/clients/{}", path_segment(id));
+    let applied = edit::update(node, ("PATCH", &path), fields.read_mode(), wait, derive).await?;
+    print_warnings(node, &applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?).await;
     Ok(())
 }
 
@@ -212,12 +218,12 @@ impl RegisteredClientCommand {
     }
 
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let path = |id: &str| format!("/api/admin/clients/{}", segment(id));
+        let path = |id: &str| format!("/api/admin/clients/{}", path_segment(id));
         let columns = [
             column("id", "client_id"),
             column("name", "client_name"),
             column("protocol", "protocol"),
-            column("for", FOR),
+            column("for", ACCESS_FIELD),
             column("grants", "grant_types"),
             column("scope", "scope"),
         ];
@@ -230,52 +236,54 @@ impl RegisteredClientCommand {
                 }
             }
             RegisteredClientCommand::Show { id } => {
-                let reply = node.ask(("GET", &path(&resolve_id(node, &id).await?)), None).await?;
+                let reply = node.call(("GET", &path(&resolve_id(node, &id).await?)), None).await?;
                 let client = reply.decode()?;
                 if node.json { show::json(&reply.json) } else { show::fields(&display_row((client, reply.json))) }
             }
             RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (resolve_id(node, &id).await?, format!("denied {user} access to {id}"));
-                let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), segment(&user)));
-                change_or(node, endpoint, &wait, &done, &format!("{user} is already on the deny list of {id}")).await
+                let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), path_segment(&user)));
+                apply_change_or(node, endpoint, &wait, &done, &format!("{user} is already on the deny list of {id}"))
+                    .await
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = resolve_id(node, &id).await?;
-                let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), segment(&user)));
+                let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), path_segment(&user)));
                 let done = format!("removed {user} from the deny list of {id}");
-                change_or(node, endpoint, &wait, &done, &format!("{user} is not on the deny list of {id}")).await?;
-                let verdict: AccessVerdict = verdict(node, &id, &user).await?.decode()?;
+                apply_change_or(node, endpoint, &wait, &done, &format!("{user} is not on the deny list of {id}"))
+                    .await?;
+                let verdict: AccessVerdict = fetch_access_decision(node, &id, &user).await?.decode()?;
                 if !verdict.may_use && !node.json {
                     show::line(&verdict.because)?;
                 }
                 Ok(())
             }
             RegisteredClientCommand::Set { id, fields, wait } => {
-                set(node, &resolve_id(node, &id).await?, &fields, &wait).await
+                update_client(node, &resolve_id(node, &id).await?, &fields, &wait).await
             }
             RegisteredClientCommand::Secret { id, wait } => {
                 let id = resolve_id(node, &id).await?;
                 let endpoint = ("POST", &*format!("{}/secret", path(&id)));
-                let applied = submit(node, endpoint, None, &wait).await?;
+                let applied = submit_change(node, endpoint, None, &wait).await?;
                 show_secret(node, &applied, "generated a new client secret").await?;
                 applied.replicated
             }
             RegisteredClientCommand::Delete { id, wait } => {
                 let done = format!("deleted client {id}");
-                change(node, ("DELETE", &path(&id)), None, &wait, &done).await.map(drop)
+                apply_change(node, ("DELETE", &path(&id)), None, &wait, &done).await.map(drop)
             }
         }
     }
 }
 
 /// Fetches the node's decision on whether a user may access an app.
-pub(super) async fn verdict(node: &RemoteNode, id: &str, user: &str) -> Result<Reply, Failure> {
-    node.ask(("GET", &format!("/api/admin/clients/{}/access/{}", segment(id), segment(user))), None).await
+pub(super) async fn fetch_access_decision(node: &RemoteNode, id: &str, user: &str) -> Result<Reply, Failure> {
+    node.call(("GET", &format!("/api/admin/clients/{}/access/{}", path_segment(id), path_segment(user))), None).await
 }
 
 /// Prints whether a user may access an app, and why.
 pub(super) async fn explain_access(node: &RemoteNode, user: &str, app: &str) -> Result<(), Failure> {
-    let reply = verdict(node, &resolve_id(node, app).await?, user).await?;
+    let reply = fetch_access_decision(node, &resolve_id(node, app).await?, user).await?;
     let verdict: AccessVerdict = reply.decode()?;
     match node.json {
         true => show::json(&reply.json)?,
@@ -288,8 +296,8 @@ pub(super) async fn explain_access(node: &RemoteNode, user: &str, app: &str) -> 
 /// alike. Omits the fields of other protocols.
 fn display_row((client, mut json): (ClientResponse, Value)) -> Value {
     match client.groups.map(|groups| groups.len()) {
-        None => json[FOR] = "all users".into(),
-        Some(0) => json[FOR] = "no users".into(),
+        None => json[ACCESS_FIELD] = "all users".into(),
+        Some(0) => json[ACCESS_FIELD] = "no users".into(),
         Some(_) => {}
     }
     let protocol = client.protocol.unwrap_or_else(|| AppProtocol::OpenId.name().to_owned());
@@ -316,7 +324,7 @@ async fn show_secret(node: &RemoteNode, applied: &AppliedChange, done: &str) -> 
 }
 
 /// Warns about concurrent rules, and about scopes and groups that do not exist. These may be added later, or be misspelt.
-pub(super) async fn warn(node: &RemoteNode, client: &ClientResponse) {
+pub(super) async fn print_warnings(node: &RemoteNode, client: &ClientResponse) {
     if !client.for_each_of.is_empty() {
         let lists = json!(client.for_each_of);
         eprintln!(

@@ -4,10 +4,10 @@ use clap::{Arg, ArgMatches, Args as _, Command as Clap, FromArgMatches as _};
 use symbolon_api::plain::PlainEntry;
 use symbolon_core::state::{CollectionInfo, CrudOperations};
 
-use super::connection::{RemoteNode, segment};
-use super::fields::Fields;
+use super::connection::{RemoteNode, path_segment};
+use super::fields::FieldSchema;
 use super::show::field;
-use super::{WaitArgs, change, edit, fields, list, show_one};
+use super::{WaitArgs, apply_change, edit, fields, list, show_one};
 use crate::cli::Failure;
 
 /// The entries of this collection are named by the ids of clients.
@@ -30,7 +30,7 @@ enum CollectionAction {
 
 /// A command for each plain collection.
 pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
-    CollectionInfo::plain().map(|(kind, plain)| {
+    CollectionInfo::crud_collections().map(|(kind, plain)| {
         let (singular, plural) = (plain.noun.replace('-', " "), kind.name.replace('_', " "));
         let article = if singular.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
         let one = format!("{article} {singular}");
@@ -41,11 +41,13 @@ pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
         let name = Arg::new("name").value_name("NAME").required(true).help(name_help);
         let field = Arg::new("fields").value_name("FIELD").num_args(0..).help(fields::HELP);
         // `augment_args` overwrites the command's description, so that is set afterwards.
-        let changing = |verb: &'static str, about: String| {
-            WaitArgs::augment_args(Clap::new(verb).arg(name.clone())).about(about)
+        let changing = |action: &'static str, about: String| {
+            WaitArgs::augment_args(Clap::new(action).arg(name.clone())).about(about)
         };
-        let with_fields = |verb: &'static str, about: String| {
-            changing(verb, about).arg(field.clone()).after_help(Fields::in_schema(&(plain.schema)(), &[]).help())
+        let with_fields = |action: &'static str, about: String| {
+            changing(action, about)
+                .arg(field.clone())
+                .after_help(FieldSchema::from_schema(&(plain.schema)(), &[]).help())
         };
         Clap::new(plain.noun)
             .about(format!("Manage {plural}"))
@@ -62,7 +64,7 @@ pub(in crate::cli) fn commands() -> impl Iterator<Item = Clap> {
 /// The command, if these arguments name a plain collection.
 pub(super) fn from_matches(matches: &ArgMatches) -> Option<CollectionCommand> {
     let (noun, matches) = matches.subcommand()?;
-    let (kind, plain) = CollectionInfo::plain().find(|(_, plain)| plain.noun == noun)?;
+    let (kind, plain) = CollectionInfo::crud_collections().find(|(_, plain)| plain.noun == noun)?;
     let (action, matches) = matches.subcommand()?;
     let name = || matches.get_one::<String>("name").cloned().unwrap_or_default();
     let action = match action {
@@ -86,8 +88,8 @@ impl CollectionCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let CollectionCommand { kind, plain, action } = self;
         let all = format!("/api/admin/{}", kind.name);
-        let path = |name: &str| format!("{all}/{}", segment(name));
-        let fields = Fields::in_schema(&(plain.schema)(), &[]);
+        let path = |name: &str| format!("{all}/{}", path_segment(name));
+        let fields = FieldSchema::from_schema(&(plain.schema)(), &[]);
         match action {
             CollectionAction::List => {
                 let sample = (plain.sample)(0);
@@ -99,14 +101,20 @@ impl CollectionCommand {
             CollectionAction::Show(name) => show_one::<PlainEntry>(node, &path(&name)).await,
             CollectionAction::Add(name, typed, wait) => {
                 let body = || fields.parse_new(&typed).map(Into::into);
-                edit::add(node, &path(&name), body, &wait, &format!("{} {name}", plain.noun)).await
+                edit::create_object(node, &path(&name), body, &wait, &format!("{} {name}", plain.noun)).await
             }
             CollectionAction::Set(name, typed, wait) => {
-                edit::set(node, &path(&name), &fields.read(&typed)?, &wait, &format!("{} {name}", plain.noun))
-                    .await?;
+                edit::update_object(
+                    node,
+                    &path(&name),
+                    &fields.read(&typed)?,
+                    &wait,
+                    &format!("{} {name}", plain.noun),
+                )
+                .await?;
                 if plain.noun == KEYED_BY_CLIENT {
-                    let client = format!("/api/admin/clients/{}", segment(&name));
-                    if node.ask(("GET", &client), None).await.is_err() {
+                    let client = format!("/api/admin/clients/{}", path_segment(&name));
+                    if node.call(("GET", &client), None).await.is_err() {
                         eprintln!(
                             "symbolon: warning: this {} refers to client {name}, which does not exist",
                             plain.noun
@@ -117,7 +125,7 @@ impl CollectionCommand {
             }
             CollectionAction::Delete(name, wait) => {
                 let done = format!("deleted {} {name}", plain.noun);
-                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
+                apply_change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
         }
     }

@@ -27,10 +27,10 @@ use super::rejection;
 use super::saved_session::SavedSession;
 use crate::cli::identity::with_identity_key;
 use crate::cli::reply::Reply;
-use crate::cli::{Failure, locate, settings, variable};
+use crate::cli::{Failure, env_var, load_settings, locate};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 use symbolon_server::crypto::{identity, provider as crypto};
-use symbolon_server::net::client::{Client, NodeResponse, Trust};
+use symbolon_server::net::client::{Client, NodeResponse, ServerTrust};
 use symbolon_server::runtime::clock;
 
 /// The environment variable with the API token for `--url`.
@@ -40,7 +40,7 @@ const CA_VARIABLE: &str = "SYMBOLON_CA";
 
 /// How long to wait for a newly started node to load its identity, and how often to poll it.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Which node is asked, and how it answers.
 #[derive(clap::Args)]
@@ -81,7 +81,7 @@ enum NodeAuth {
 
 impl GlobalArgs {
     /// The node to which a command sends its requests.
-    pub(super) fn node(&self) -> Result<RemoteNode, Failure> {
+    pub(super) fn target_node(&self) -> Result<RemoteNode, Failure> {
         self.url().and_then(|_| self.any_node())
     }
 
@@ -96,7 +96,7 @@ impl GlobalArgs {
 
     /// Picks, from the nodes that `--url` names, the one for which a session is saved. With an API token, picks the first.
     pub(super) fn any_node(&self) -> Result<RemoteNode, Failure> {
-        match variable(TOKEN_VARIABLE).map(Zeroizing::new) {
+        match env_var(TOKEN_VARIABLE).map(Zeroizing::new) {
             Some(token) if !self.url.is_empty() => return self.node_with_token(token.trim()),
             Some(_) => eprintln!("symbolon: warning: {TOKEN_VARIABLE} is used only with --url, so it is ignored"),
             None => {}
@@ -107,16 +107,16 @@ impl GlobalArgs {
             let peer_client = client.clone();
             return Ok(RemoteNode { client, peer_client, origin, json: self.json, auth: NodeAuth::Session(cookie) });
         }
-        let settings = with_identity_key(settings(&self.config_path()?)?)?;
+        let settings = with_identity_key(load_settings(&self.config_path()?)?)?;
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
         let keys = Box::new(keys.map_err(|problem| Failure::Failed(problem.to_string()))?);
-        let secrets = settings.link.secrets().map_err(|problem| Failure::Failed(problem.to_string()))?;
+        let secrets = settings.link.load_secrets().map_err(|problem| Failure::Failed(problem.to_string()))?;
         let (address, cluster_file) = (local_address(settings.listen), settings.cluster_file());
         let (scheme, trust) = match settings.plain {
-            true => ("http", Trust::Nobody),
-            false => ("https", Trust::Certificate(&settings.tls_cert)),
+            true => ("http", ServerTrust::Nobody),
+            false => ("https", ServerTrust::Certificate(&settings.tls_cert)),
         };
-        let client = Client::trusting(trust, settings.gossip_ca.as_deref()).map_err(Failure::Usage)?;
+        let client = Client::with_trust(trust, settings.gossip_ca.as_deref()).map_err(Failure::Usage)?;
         // If the address of this machine is that of a load balancer, the node expects a PROXY header from this command, too.
         let client = Arc::new(match settings.callers.is_balancer(address.ip()) {
             true => client.with_proxy_header(),
@@ -124,7 +124,7 @@ impl GlobalArgs {
         });
         let peer_client = match settings.gossip_ca {
             Some(_) => client.clone(),
-            None => Arc::new(Client::trusting(Trust::Anybody, None).map_err(Failure::Usage)?),
+            None => Arc::new(Client::with_trust(ServerTrust::Anybody, None).map_err(Failure::Usage)?),
         };
         let (origin, auth) = (format!("{scheme}://{address}"), NodeAuth::Identity(keys, secrets, cluster_file));
         Ok(RemoteNode { client, peer_client, origin, json: self.json, auth })
@@ -137,10 +137,10 @@ impl GlobalArgs {
                 "{TOKEN_VARIABLE} does not contain a complete API token, which starts with {API_TOKEN_PREFIX}"
             )));
         }
-        let ca = variable(CA_VARIABLE).map(PathBuf::from);
+        let ca = env_var(CA_VARIABLE).map(PathBuf::from);
         let client = Arc::new(Client::for_api_token(ca.as_deref()).map_err(Failure::Usage)?);
         let origins: Vec<String> = self.url.iter().map(|url| url.trim_end_matches('/').to_owned()).collect();
-        origins.iter().try_for_each(|origin| client.check(origin).map(drop)).map_err(Failure::Usage)?;
+        origins.iter().try_for_each(|origin| client.check_origin(origin).map(drop)).map_err(Failure::Usage)?;
         let (origin, auth) = (origins[0].clone(), NodeAuth::Token(["Bearer ", token].concat().into(), origins));
         Ok(RemoteNode { peer_client: client.clone(), client, origin, json: self.json, auth })
     }
@@ -161,7 +161,7 @@ impl GlobalArgs {
         if let Some(origin) = self.url()? {
             return Ok((origin.to_owned(), client));
         }
-        let settings = settings(&self.config_path()?)?;
+        let settings = load_settings(&self.config_path()?)?;
         if let Some(address) = settings.health_listen {
             return Ok((format!("http://{}", local_address(address)), client));
         }
@@ -187,36 +187,40 @@ impl GlobalArgs {
 
 impl RemoteNode {
     /// Sends a request to the node. An error response becomes a failure with the node's own message.
-    pub(super) async fn ask(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Reply, Failure> {
-        self.reply(endpoint, self.response(endpoint, body).await?)
+    pub(super) async fn call(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Reply, Failure> {
+        self.check_response(endpoint, self.raw_response(endpoint, body).await?)
     }
 
-    /// Like [`Self::ask`], for a route that older nodes lack, and that returns 404 for no other reason.
-    pub(super) async fn ask_new_route(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<Reply, Failure> {
-        let response = self.response(endpoint, body).await?;
+    /// Like [`Self::call`], for a route that older nodes lack, and that returns 404 for no other reason.
+    pub(super) async fn call_new_route(
+        &self,
+        endpoint: (&str, &str),
+        body: Option<&Value>,
+    ) -> Result<Reply, Failure> {
+        let response = self.raw_response(endpoint, body).await?;
         if response.status == 404 {
             return Err(Failure::Failed(format!("{} does not support this command: upgrade it first", self.origin)));
         }
-        self.reply(endpoint, response)
+        self.check_response(endpoint, response)
     }
 
     /// Converts an error response to a failure.
-    pub(super) fn reply(&self, endpoint: (&str, &str), response: NodeResponse) -> Result<Reply, Failure> {
+    pub(super) fn check_response(&self, endpoint: (&str, &str), response: NodeResponse) -> Result<Reply, Failure> {
         // 502 means that this node is healthy, but a server that it called failed.
         if let (400..=499 | 502, Ok(error)) = (response.status, ErrorBody::deserialize(&response.body)) {
             return Err(Failure::Rejected(Box::new(error)));
         }
-        let response = response.success(&self.origin).map_err(Failure::Failed)?;
+        let response = response.require_success(&self.origin).map_err(Failure::Failed)?;
         Ok(Reply::new(&self.origin, endpoint, response.body))
     }
 
     /// Fetches and decodes a resource.
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
-        Ok(self.ask(("GET", path), None).await?.decode()?)
+        Ok(self.call(("GET", path), None).await?.decode()?)
     }
 
     /// Returns the node's response, whatever its status. Retries while the node reports that it has only just started.
-    pub(super) async fn response(
+    pub(super) async fn raw_response(
         &self,
         endpoint: (&str, &str),
         body: Option<&Value>,
@@ -224,7 +228,7 @@ impl RemoteNode {
         self.response_if(None, endpoint, body).await
     }
 
-    /// Like [`Self::response`], with the name and value of a precondition header.
+    /// Like [`Self::raw_response`], with the name and value of a precondition header.
     pub(super) async fn response_if(
         &self,
         condition: Option<(&str, &str)>,
@@ -234,7 +238,7 @@ impl RemoteNode {
         let started = Instant::now();
         loop {
             let response = self
-                .send_if(condition, &self.origin, endpoint, body.map(json_body))
+                .send_conditional(condition, &self.origin, endpoint, body.map(json_body))
                 .await
                 .map_err(Failure::Failed)?;
             let is_starting =
@@ -242,7 +246,7 @@ impl RemoteNode {
             if !is_starting || started.elapsed() > STARTUP_TIMEOUT {
                 return Ok(response);
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -276,10 +280,10 @@ impl RemoteNode {
         (method, path): (&str, &str),
         body: Option<(&str, Vec<u8>)>,
     ) -> Result<NodeResponse, String> {
-        self.send_if(None, origin, (method, path), body).await
+        self.send_conditional(None, origin, (method, path), body).await
     }
 
-    async fn send_if(
+    async fn send_conditional(
         &self,
         condition: Option<(&str, &str)>,
         origin: &str,
@@ -318,11 +322,11 @@ impl RemoteNode {
     }
 
     /// The names of nodes, by their ids: ` (n2, n3)`.
-    pub(super) async fn names(&self, ids: &[String]) -> String {
+    pub(super) async fn format_node_names(&self, ids: &[String]) -> String {
         if ids.is_empty() {
             return String::new();
         }
-        let reply = self.ask(("GET", "/api/admin/nodes"), None).await.ok();
+        let reply = self.call(("GET", "/api/admin/nodes"), None).await.ok();
         let known =
             reply.and_then(|reply| reply.decode_or_warn::<NodeList>()).map_or_else(Vec::new, |list| list.nodes);
         let name = |id: &String| {
@@ -353,6 +357,6 @@ pub(super) fn now() -> Wall {
 }
 
 /// A name as one segment of a path.
-pub(super) fn segment(name: &str) -> String {
+pub(super) fn path_segment(name: &str) -> String {
     uri::encode(name)
 }

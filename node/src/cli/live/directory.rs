@@ -24,7 +24,7 @@ impl DirectoryCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let DirectoryCommand::Recheck { accept_missing } = self;
         let body = json!(RecheckBody { accept_missing: accept_missing.unwrap_or_default() });
-        let reply = node.ask(("POST", "/api/admin/directory/recheck"), Some(&body)).await?;
+        let reply = node.call(("POST", "/api/admin/directory/recheck"), Some(&body)).await?;
         let RecheckResult {
             finished,
             checked,

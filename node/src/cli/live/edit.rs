@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::connection::RemoteNode;
 use super::fields::FieldArguments;
-use super::{AppliedChange, UNCHANGED, WaitArgs, read_receipt, submit};
+use super::{AppliedChange, UNCHANGED, WaitArgs, read_receipt, submit_change};
 use crate::cli::Failure;
 
 /// An attempt fails only if another change to the object succeeded, so this many commands can run at once.
@@ -13,7 +13,7 @@ const MAX_ATTEMPTS: usize = 64;
 const IF_MISSING: (&str, &str) = ("if-none-match", "*");
 
 /// The list of this object that allows more when it is empty, and the effect.
-fn open_if_empty(stored: &Value) -> Option<(&'static str, &'static str)> {
+fn permissive_when_empty(stored: &Value) -> Option<(&'static str, &'static str)> {
     if stored["section"].is_string() {
         Some(("allowed_groups", "everyone with an account at this provider can sign in"))
     } else if stored["mcp_resource"].is_string() {
@@ -32,9 +32,9 @@ struct EmptiedList {
 }
 
 impl EmptiedList {
-    /// Returns the warning for a change that empties a list of [`open_if_empty`].
+    /// Returns the warning for a change that empties a list of [`permissive_when_empty`].
     fn check(&mut self, stored: &Value, body: &Value) -> Result<Option<String>, Failure> {
-        let Some((field, effect)) = open_if_empty(stored) else {
+        let Some((field, effect)) = permissive_when_empty(stored) else {
             return Ok(None);
         };
         // Such an app has no default audience.
@@ -76,22 +76,22 @@ pub(super) async fn update(
     mut derive: impl AsyncFnMut(&Value) -> Result<Value, Failure>,
 ) -> Result<AppliedChange, Failure> {
     if reads == ReadMode::Nothing {
-        return submit(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
+        return submit_change(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
     }
     let target = format!("{path}{}", wait.query()?);
     let mut emptied = EmptiedList::default();
     for _ in 0..MAX_ATTEMPTS {
-        let mut current = node.response(("GET", path), None).await?;
+        let mut current = node.raw_response(("GET", path), None).await?;
         let etag = current.etag.take();
         let (stored, condition) = match current.status {
             404 if reads == ReadMode::Optional => (Value::Null, Some(IF_MISSING)),
-            _ => (node.reply(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
+            _ => (node.check_response(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
         };
         let body = derive(&stored).await?;
         let warning = emptied.check(&stored, &body)?;
         let answer = node.response_if(condition, (method, &target), Some(&body)).await?;
         if answer.status != 412 {
-            let reply = node.reply((method, &target), answer)?;
+            let reply = node.check_response((method, &target), answer)?;
             if let Some(warning) = warning {
                 eprintln!("symbolon: warning: {warning}");
             }
@@ -102,7 +102,7 @@ pub(super) async fn update(
 }
 
 /// Changes the fields of a group or of an entry of a plain collection. `what` names it in the output.
-pub(super) async fn set(
+pub(super) async fn update_object(
     node: &RemoteNode,
     path: &str,
     fields: &FieldArguments,
@@ -110,12 +110,12 @@ pub(super) async fn set(
     what: &str,
 ) -> Result<(), Failure> {
     let derive = async |stored: &Value| fields.applied_to(node, stored).await.map(Value::from);
-    let applied = update(node, ("PUT", path), fields.reads(), wait, derive).await?;
+    let applied = update(node, ("PUT", path), fields.read_mode(), wait, derive).await?;
     applied.report(node, &format!("saved {what}"), UNCHANGED).await.map(drop)
 }
 
 /// Creates an object through a route that would also change an existing one.
-pub(super) async fn add(
+pub(super) async fn create_object(
     node: &RemoteNode,
     path: &str,
     body: impl Fn() -> Result<Value, Failure>,

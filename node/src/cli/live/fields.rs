@@ -15,7 +15,7 @@ use symbolon_server::config::{self, claim};
 pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separated values or JSON, and change it \
                                with name+=value or name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
-const COMMA_ONLY_FIELDS: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
+const COMMA_ONLY_FIELDS: [&str; 4] = ["contacts", "token_groups", "groups", ACCESS_FIELD];
 /// Fields whose text is only displayed or is a file name, and so may contain any kind of space or invisible character.
 #[rustfmt::skip]
 const FREE_TEXT_FIELDS: [&str; 13] = [
@@ -24,7 +24,7 @@ const FREE_TEXT_FIELDS: [&str; 13] = [
 ];
 /// The field that lists the groups that may use an app. An empty list denies all users, so it does not remove the
 /// field.
-pub(super) const FOR: &str = "for";
+pub(super) const ACCESS_FIELD: &str = "for";
 /// The value that removes the `for` field, which admits all users.
 const ALL_USERS: &str = "*";
 /// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
@@ -37,7 +37,7 @@ const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "
 const MIN_SIMILARITY: f64 = 0.8;
 
 /// The fields that commands accept for one kind of object, such as a user or a client.
-pub(in crate::cli) struct Fields {
+pub(in crate::cli) struct FieldSchema {
     properties: Map<String, Value>,
 }
 
@@ -71,7 +71,7 @@ pub(super) struct FieldArguments {
 
 impl FieldArguments {
     /// Only `+=`, `-=` and SAML metadata need the stored object.
-    pub(super) fn reads(&self) -> ReadMode {
+    pub(super) fn read_mode(&self) -> ReadMode {
         if self.changes.is_empty() && !self.fields.contains_key("saml_metadata") {
             ReadMode::Nothing
         } else {
@@ -85,29 +85,29 @@ impl FieldArguments {
         for (name, op, mut values) in self.changes.clone() {
             super::names::resolve_groups(node, &name, matches!(op, FieldOp::Remove), &mut values, &stored[&name])
                 .await?;
-            let list = Fields::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values);
+            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values);
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
     }
 }
 
-impl Fields {
+impl FieldSchema {
     /// The fields that a JSON Schema describes, plus the string fields named in `texts`.
-    pub(super) fn in_schema(schema: &Value, texts: &[&str]) -> Fields {
+    pub(super) fn from_schema(schema: &Value, texts: &[&str]) -> FieldSchema {
         let mut properties = schema["properties"].as_object().cloned().unwrap_or_default();
         properties.extend(texts.iter().map(|name| ((*name).to_owned(), json!({ "type": "string" }))));
-        Fields { properties }
+        FieldSchema { properties }
     }
 
     /// Adds the fields of another schema.
-    pub(super) fn and(mut self, schema: &Value) -> Fields {
+    pub(super) fn with_schema(mut self, schema: &Value) -> FieldSchema {
         self.properties.extend(schema["properties"].as_object().cloned().unwrap_or_default());
         self
     }
 
     /// Adds a list field with this name.
-    pub(super) fn and_list(mut self, name: &str) -> Fields {
+    pub(super) fn with_list_field(mut self, name: &str) -> FieldSchema {
         self.properties.insert(name.to_owned(), json!({ "type": "array" }));
         self
     }
@@ -116,7 +116,7 @@ impl Fields {
     pub(super) fn parse_new(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, op, values) in changes {
-            let list = Fields::apply_op(&name, fields.get(&name).unwrap_or(&Value::Null), op, &values);
+            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&Value::Null), op, &values);
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
@@ -124,7 +124,7 @@ impl Fields {
 
     /// Whether this argument is meant as a field, though it is in the position of a name.
     pub(super) fn is_field(&self, typed: &str) -> bool {
-        typed.split_once('=').is_some_and(|(name, _)| self.find(name.trim_end_matches(['+', '-'])).is_some())
+        typed.split_once('=').is_some_and(|(name, _)| self.find_field(name.trim_end_matches(['+', '-'])).is_some())
     }
 
     /// The help text that lists and describes each field.
@@ -133,7 +133,7 @@ impl Fields {
         for (name, schema) in &self.properties {
             let about = schema["description"].as_str().unwrap_or_default().replace('\n', " ");
             let about = about.split_once(". ").map_or(about.as_str(), |(first, _)| first).trim_end_matches('.');
-            let kind = match kind_of(name, schema) {
+            let kind = match field_kind(name, schema) {
                 FieldKind::Text => "text",
                 FieldKind::SpaceSeparated | FieldKind::List => "list",
                 FieldKind::Boolean => "yes or no",
@@ -168,12 +168,12 @@ impl Fields {
     }
 
     fn add_argument(&self, all: &mut FieldArguments, typed: &str, op: FieldOp, value: &str) -> Result<(), Failure> {
-        let (outer, inner) = match self.find(typed) {
+        let (outer, inner) = match self.find_field(typed) {
             Some(_) => (typed, None),
             None => typed.split_once('.').map_or((typed, None), |(outer, inner)| (outer, Some(inner))),
         };
-        let Some((name, schema)) = self.find(outer) else { return Err(self.unknown_field(typed)) };
-        let kind = kind_of(name, schema);
+        let Some((name, schema)) = self.find_field(outer) else { return Err(self.unknown_field(typed)) };
+        let kind = field_kind(name, schema);
         if let Some(inner) = inner {
             if kind != FieldKind::Object {
                 return Err(Failure::Usage(format!("{typed}: {name} has no members; use {name}=…")));
@@ -184,9 +184,10 @@ impl Fields {
             if let Some(suspect) = SuspiciousChar::in_identifier(inner, inner) {
                 return Err(Failure::Usage(format!("{typed}: the name contains {suspect}")));
             }
-            let (mut members, mut schema, mut inner) = (members_of(&mut all.fields, name)?, schema.clone(), inner);
+            let (mut members, mut schema, mut inner) =
+                (object_field_mut(&mut all.fields, name)?, schema.clone(), inner);
             if let Some((entry, field)) = inner.split_once('.').filter(|_| name == MAPPINGS) {
-                (members, schema, inner) = (members_of(members, entry)?, member_of(&schema, entry), field);
+                (members, schema, inner) = (object_field_mut(members, entry)?, member_schema(&schema, entry), field);
             }
             let value = self.check_characters(name, value, read_member(name, &schema, inner, value));
             let value = value.map_err(|problem| Failure::Usage(format!("{typed}: {problem}")))?;
@@ -197,7 +198,7 @@ impl Fields {
         match (op, kind) {
             (FieldOp::Set, _) => set_once(&mut all.fields, name, value, name)?,
             (_, FieldKind::List | FieldKind::SpaceSeparated) => {
-                all.changes.push((name.clone(), op, values_of(&value)))
+                all.changes.push((name.clone(), op, list_values(&value)))
             }
             _ => return Err(Failure::Usage(format!("{name}: += and -= apply only to lists; use {name}=…"))),
         }
@@ -206,25 +207,28 @@ impl Fields {
 
     /// Refuses a parsed value with an unintended character, or names that character if parsing failed.
     fn check_characters(&self, name: &str, typed: &str, parsed: Result<Value, String>) -> Result<Value, String> {
-        let value = parsed.map_err(|problem| match SuspiciousChar::in_invalid(typed) {
+        let value = parsed.map_err(|problem| match SuspiciousChar::in_invalid_text(typed) {
             Some(suspect) => format!("{problem} (the value contains {suspect})"),
             None => problem,
         })?;
         // Shells split arguments only at ASCII spaces, so the next field may be part of this value.
         let mut spaces = typed.match_indices(|char: char| char.is_whitespace() && !char.is_ascii());
         let joined = spaces.find(|(at, space)| self.is_field(&typed[at + space.len()..]));
-        let suspect = joined.and_then(|(_, space)| SuspiciousChar::hidden(space, space)).or_else(|| match name {
-            _ if FREE_TEXT_FIELDS.contains(&name) => SuspiciousChar::enclosing(typed),
-            // The node removes spaces and invisible characters around an address, and reads key sets in several forms.
-            "email" if symbolon_core::state::name::email_address(typed).is_ok() => SuspiciousChar::enclosing(typed),
-            "jwks" => json_suspect(typed),
-            _ => suspect_in(&value, typed),
-        });
+        let suspect =
+            joined.and_then(|(_, space)| SuspiciousChar::find_invisible(space, space)).or_else(|| match name {
+                _ if FREE_TEXT_FIELDS.contains(&name) => SuspiciousChar::find_enclosing_quote(typed),
+                // The node removes spaces and invisible characters around an address, and reads key sets in several forms.
+                "email" if symbolon_core::state::name::email_address(typed).is_ok() => {
+                    SuspiciousChar::find_enclosing_quote(typed)
+                }
+                "jwks" => json_suspect(typed),
+                _ => find_suspicious_char(&value, typed),
+            });
         suspect.map_or(Ok(value), |suspect| Err(format!("the value contains {suspect}")))
     }
 
     /// Looks up a field, ignoring case and treating `-` as `_`: `Redirect-URIs` finds `redirect_uris`.
-    fn find(&self, typed: &str) -> Option<(&String, &Value)> {
+    fn find_field(&self, typed: &str) -> Option<(&String, &Value)> {
         let name = typed.to_ascii_lowercase().replace('-', "_");
         self.properties.get_key_value(typed).or_else(|| self.properties.get_key_value(&name))
     }
@@ -248,8 +252,8 @@ impl Fields {
     /// would deny all users.
     fn apply_op(name: &str, list: &Value, op: FieldOp, values: &[Value]) -> Option<Value> {
         let is_unrestricted = match name {
-            FOR | "mcp_clients" | "token_groups" => list.is_null(),
-            "allowed_groups" => values_of(list).is_empty(),
+            ACCESS_FIELD | "mcp_clients" | "token_groups" => list.is_null(),
+            "allowed_groups" => list_values(list).is_empty(),
             _ => false,
         };
         if op == FieldOp::Remove && is_unrestricted {
@@ -261,7 +265,7 @@ impl Fields {
         if op == FieldOp::Remove && list.is_null() {
             return None;
         }
-        let mut list = values_of(list);
+        let mut list = list_values(list);
         match op {
             FieldOp::Remove => {
                 let stored: Vec<Value> = values.iter().filter_map(|value| stored_form(name, value)).collect();
@@ -305,7 +309,10 @@ fn set_once(fields: &mut Map<String, Value>, name: &str, value: Value, label: &s
     }
 }
 
-fn members_of<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Result<&'a mut Map<String, Value>, Failure> {
+fn object_field_mut<'a>(
+    fields: &'a mut Map<String, Value>,
+    name: &str,
+) -> Result<&'a mut Map<String, Value>, Failure> {
     fields.entry(name).or_insert_with(|| json!({})).as_object_mut().ok_or_else(|| duplicate_field(name))
 }
 
@@ -314,12 +321,12 @@ fn duplicate_field(name: &str) -> Failure {
 }
 
 /// The first unintended character in the strings of a value that was parsed from `typed`.
-fn suspect_in(value: &Value, typed: &str) -> Option<SuspiciousChar> {
+fn find_suspicious_char(value: &Value, typed: &str) -> Option<SuspiciousChar> {
     match value {
         Value::String(text) => SuspiciousChar::in_identifier(text, typed),
-        Value::Array(items) => items.iter().find_map(|item| suspect_in(item, typed)),
+        Value::Array(items) => items.iter().find_map(|item| find_suspicious_char(item, typed)),
         Value::Object(members) => members.iter().find_map(|(name, value)| {
-            SuspiciousChar::in_identifier(name, typed).or_else(|| suspect_in(value, typed))
+            SuspiciousChar::in_identifier(name, typed).or_else(|| find_suspicious_char(value, typed))
         }),
         Value::Null | Value::Bool(_) | Value::Number(_) => None,
     }
@@ -328,11 +335,11 @@ fn suspect_in(value: &Value, typed: &str) -> Option<SuspiciousChar> {
 /// The likely cause if text begins like a JSON object but is not valid JSON.
 fn json_suspect(text: &str) -> Option<SuspiciousChar> {
     let is_broken = text.starts_with('{') && serde_json::from_str::<Value>(text.trim()).is_err();
-    SuspiciousChar::in_invalid(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
+    SuspiciousChar::in_invalid_text(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
 }
 
 /// The values of a list, even if the list is stored as one string.
-fn values_of(list: &Value) -> Vec<Value> {
+fn list_values(list: &Value) -> Vec<Value> {
     match list {
         Value::Array(values) => values.clone(),
         Value::String(words) => words.split_whitespace().map(Value::from).collect(),
@@ -342,8 +349,8 @@ fn values_of(list: &Value) -> Vec<Value> {
 
 /// Parses the value of an object's member. Members of list type are parsed as claims, as in `claims.quota=5`.
 fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<Value, String> {
-    let member = member_of(schema, name);
-    match kind_of(name, &member) {
+    let member = member_schema(schema, name);
+    match field_kind(name, &member) {
         FieldKind::List if field != "claims" => Ok(claim::read_list(typed)),
         FieldKind::List => {
             let value = claim::read(typed);
@@ -358,7 +365,7 @@ fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<V
 }
 
 /// The schema of an object's member: the schema for its name, or else the one for additional properties.
-fn member_of(schema: &Value, name: &str) -> Value {
+fn member_schema(schema: &Value, name: &str) -> Value {
     let schema = non_null(schema);
     let named = schema["properties"].get(name).or_else(|| schema.get("additionalProperties"));
     named.cloned().unwrap_or(Value::Null)
@@ -370,7 +377,7 @@ fn non_null(schema: &Value) -> &Value {
     choices.find(|choice| choice["type"] != "null").unwrap_or(schema)
 }
 
-fn kind_of(name: &str, schema: &Value) -> FieldKind {
+fn field_kind(name: &str, schema: &Value) -> FieldKind {
     let schema = non_null(schema);
     let declared = schema["type"].as_array().and_then(|all| all.iter().find(|one| **one != "null"));
     match declared.unwrap_or(&schema["type"]).as_str() {
@@ -388,8 +395,8 @@ fn kind_of(name: &str, schema: &Value) -> FieldKind {
 fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<Value, String> {
     let as_json: Option<Value> = serde_json::from_str(typed).ok();
     match typed.trim() {
-        "" if name == FOR => return Ok(json!([])),
-        ALL_USERS if name == FOR => return Ok(Value::Null),
+        "" if name == ACCESS_FIELD => return Ok(json!([])),
+        ALL_USERS if name == ACCESS_FIELD => return Ok(Value::Null),
         _ => {}
     }
     if typed.is_empty() || kind != FieldKind::Text && as_json == Some(Value::Null) {
@@ -422,8 +429,8 @@ fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<V
 
 /// The secret in a file, without the line end and the byte order mark that editors leave.
 fn read_secret(path: &str) -> Result<String, String> {
-    let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
-    match SuspiciousChar::in_invalid(&text) {
+    let text = config::read_text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
+    match SuspiciousChar::in_invalid_text(&text) {
         Some(suspect) => Err(format!("{path}: the secret contains {suspect}")),
         None => Ok(text),
     }
@@ -431,7 +438,7 @@ fn read_secret(path: &str) -> Result<String, String> {
 
 fn parse_object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, String> {
     if let Some(path) = typed.strip_prefix('@') {
-        let text = config::text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
+        let text = config::read_text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
         if let Some(suspect) = json_suspect(&text) {
             return Err(format!("{path}: the file is not valid JSON, and contains {suspect}"));
         }

@@ -6,10 +6,10 @@ use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_api::users::UserResponse;
 use symbolon_core::state::{Group, schema_of};
 
-use super::connection::{RemoteNode, segment};
-use super::fields::Fields;
+use super::connection::{RemoteNode, path_segment};
+use super::fields::FieldSchema;
 use super::show::{self, column, field};
-use super::{WaitArgs, change, edit, fetch_all, fetch_all_at, fields, names, submit};
+use super::{WaitArgs, apply_change, edit, fetch_all, fetch_all_at, fields, names, submit_change};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -94,8 +94,8 @@ pub(in crate::cli) struct MemberArgs {
 }
 
 /// The fields of a group.
-pub(in crate::cli) fn known_fields() -> Fields {
-    Fields::in_schema(&schema_of::<Group>(), &[])
+pub(in crate::cli) fn known_fields() -> FieldSchema {
+    FieldSchema::from_schema(&schema_of::<Group>(), &[])
 }
 
 impl GroupCommand {
@@ -106,59 +106,66 @@ impl GroupCommand {
                 names::show_list(node, groups, &[field("name"), field("description")])
             }
             GroupCommand::Show { name } => {
-                let mut group = node.ask(("GET", &path(&name)), None).await?;
+                let mut group = node.call(("GET", &group_path(&name)), None).await?;
                 group.decode::<GroupResponse>()?;
                 let name_of =
                     |user: UserResponse| user.current_username.filter(|_| !node.json).unwrap_or(user.username);
                 group.json["members"] =
-                    members(node, &name).await?.into_iter().map(|(user, _)| name_of(user)).collect();
+                    fetch_members(node, &name).await?.into_iter().map(|(user, _)| name_of(user)).collect();
                 if node.json { show::json(&group.json) } else { show::fields(&group.json) }
             }
             GroupCommand::Members { name } => {
                 let columns = [column("user", "username"), field("name"), field("email"), field("disabled")];
-                names::show_list(node, members(node, &name).await?, &columns)
+                names::show_list(node, fetch_members(node, &name).await?, &columns)
             }
             GroupCommand::Add { name, fields, wait } => {
                 let body = || known_fields().parse_new(&fields).map(Into::into);
-                edit::add(node, &path(&name), body, &wait, &format!("group {name}")).await
+                edit::create_object(node, &group_path(&name), body, &wait, &format!("group {name}")).await
             }
             GroupCommand::Set { name, fields, wait } => {
-                edit::set(node, &path(&name), &known_fields().read(&fields)?, &wait, &format!("group {name}")).await
+                edit::update_object(
+                    node,
+                    &group_path(&name),
+                    &known_fields().read(&fields)?,
+                    &wait,
+                    &format!("group {name}"),
+                )
+                .await
             }
             GroupCommand::Rename { name, new_name, wait } => {
-                names::rename(node, &path(&name), &format!("group {name}"), new_name, &wait).await
+                names::rename(node, &group_path(&name), &format!("group {name}"), new_name, &wait).await
             }
             GroupCommand::Join(args) => args.run(node, true).await,
             GroupCommand::Leave(args) => args.run(node, false).await,
             GroupCommand::Roles { admin_group, helper_group, wait } => {
                 let path = "/api/admin/role-groups";
-                let current = node.ask_new_route(("GET", path), None).await?;
+                let current = node.call_new_route(("GET", path), None).await?;
                 if admin_group.is_none() && helper_group.is_none() {
                     return if node.json { show::json(&current.json) } else { show::fields(&current.json) };
                 }
                 let body = json!(RoleGroupNames { admin_group, helper_group });
-                change(node, ("PUT", path), Some(&body), &wait, "saved the role groups").await.map(drop)
+                apply_change(node, ("PUT", path), Some(&body), &wait, "saved the role groups").await.map(drop)
             }
             GroupCommand::Delete { name, wait } => {
                 let done = format!("deleted group {name}");
-                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
+                apply_change(node, ("DELETE", &group_path(&name)), None, &wait, &done).await.map(drop)
             }
         }
     }
 }
 
-fn path(name: &str) -> String {
-    format!("/api/admin/groups/{}", segment(name))
+fn group_path(name: &str) -> String {
+    format!("/api/admin/groups/{}", path_segment(name))
 }
 
 /// Fetches all members of a group.
-async fn members(node: &RemoteNode, group: &str) -> Result<Vec<(UserResponse, Value)>, Failure> {
-    let members = format!("{}/members", path(group));
-    if node.response(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
+async fn fetch_members(node: &RemoteNode, group: &str) -> Result<Vec<(UserResponse, Value)>, Failure> {
+    let members = format!("{}/members", group_path(group));
+    if node.raw_response(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
         return fetch_all_at(node, &members, "members").await;
     }
     // Either the group does not exist, or the node runs an older version without that route.
-    node.ask(("GET", &path(group)), None).await?;
+    node.call(("GET", &group_path(group)), None).await?;
     let mut users = fetch_all::<UserResponse>(node, "users").await?;
     users.retain(|(user, _)| user.groups.iter().any(|name| name == group));
     Ok(users)
@@ -174,8 +181,8 @@ impl MemberArgs {
                 true => ("PUT", "is now", "is already"),
                 false => ("DELETE", "is no longer", "is not"),
             };
-            let path = format!("/api/admin/users/{}/groups/{}", segment(user), segment(group));
-            let mut applied = match submit(node, (method, &path), None, wait).await {
+            let path = format!("/api/admin/users/{}/groups/{}", path_segment(user), path_segment(group));
+            let mut applied = match submit_change(node, (method, &path), None, wait).await {
                 Err(failure @ (Failure::Rejected(_) | Failure::Failed(_))) => {
                     errors.push(failure.message().to_owned());
                     continue;

@@ -15,22 +15,22 @@ use symbolon_api::error::ErrorBody;
 use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Note, Records};
 use symbolon_core::state::name::normalize_name;
 use symbolon_import::csv::{self, Column};
-use symbolon_import::{File, MAX_BYTES, Parsed, Source, keycloak};
+use symbolon_import::{InputFile, MAX_BYTES, ParseResult, ParsedExport, keycloak};
 use symbolon_server::http::{report_shared_emails, split_import};
 use zeroize::Zeroizing;
 
 use super::bulk::{self, BulkRun};
 use super::connection::RemoteNode;
 use super::edit::{self, ReadMode};
-use super::import_plan::{self, Plan};
-use super::import_realm::{REALMS, RealmArgs};
+use super::import_plan::{self, ImportPlan};
+use super::import_realm::{REALMS_PATH, RealmArgs};
 use super::{WaitArgs, import_repair, read_receipt, replication_note, show};
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, confirm};
 
 /// How often a request is sent while the node is busy, and the pause between attempts.
-const ATTEMPTS: usize = 10;
-const PAUSE: Duration = Duration::from_millis(500);
+const MAX_ATTEMPTS: usize = 10;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum ImportCommand {
@@ -95,13 +95,13 @@ pub(in crate::cli) struct ImportArgs {
     #[arg(long, value_name = "NAME")]
     source: Option<String>,
     /// Import a user under another name. Can be repeated.
-    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    #[arg(long, value_name = "OLD=NEW", value_parser = parse_mapping)]
     map_user: Vec<(String, String)>,
     /// Import a group under another name, or add its members to an existing group. Can be repeated.
-    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    #[arg(long, value_name = "OLD=NEW", value_parser = parse_mapping)]
     map_group: Vec<(String, String)>,
     /// Import an app under another client ID. Can be repeated.
-    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    #[arg(long, value_name = "OLD=NEW", value_parser = parse_mapping)]
     map_app: Vec<(String, String)>,
     /// Leave out a user. Can be repeated.
     #[arg(long, value_name = "NAME")]
@@ -116,7 +116,7 @@ pub(in crate::cli) struct ImportArgs {
     wait: WaitArgs,
 }
 
-fn mapping(text: &str) -> Result<(String, String), String> {
+fn parse_mapping(text: &str) -> Result<(String, String), String> {
     let pair = text.rsplit_once('=').filter(|(old, new)| !old.is_empty() && !new.is_empty());
     pair.map(|(old, new)| (old.to_owned(), new.to_owned())).ok_or_else(|| "use the form OLD=NEW".to_owned())
 }
@@ -129,7 +129,7 @@ impl ImportCommand {
                 if !matches!(&args.files[..], [file] if !file.is_dir()) {
                     return Err(Failure::Usage("--update requires exactly one file".into()));
                 }
-                let read = |files: &[File]| {
+                let read = |files: &[InputFile]| {
                     let (parsed, columns) = csv::read_for_update(files);
                     args.update_columns.get_or_init(|| columns);
                     parsed
@@ -141,9 +141,9 @@ impl ImportCommand {
             }
             ImportCommand::Keycloak { args, realm, realm_args } => {
                 args.check_usage()?;
-                let options = realm_args.options(node, realm, args.options()?).await?;
+                let options = realm_args.keycloak_options(node, realm, args.options()?).await?;
                 if realm_args.repair {
-                    return args.repair(node, &options).await;
+                    return args.repair_realm(node, &options).await;
                 }
                 args.run(node, "keycloak", &|files| realm_args.read(files, &options), Some(&realm_args)).await
             }
@@ -162,13 +162,14 @@ impl ImportArgs {
         &self,
         node: &RemoteNode,
         format: &str,
-        read: &dyn Fn(&[File]) -> Parsed,
+        read: &dyn Fn(&[InputFile]) -> ParseResult,
         realm_args: Option<&RealmArgs>,
     ) -> Result<(), Failure> {
         self.check_usage()?;
         let mut options = self.options()?;
         let parsed = read(&read_files(&self.files)?);
-        let Source { mut records, notes, realm } = parsed.map_err(|errors| Plan::of_errors(errors).fail(node))?;
+        let ParsedExport { mut records, notes, realm } =
+            parsed.map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
         if realm.is_some() {
             keycloak::rename_client_references(&mut records, &options.map_apps);
         }
@@ -176,61 +177,64 @@ impl ImportArgs {
         options.source = self.source.clone().unwrap_or_else(default);
         let invitees = self.invitees(node, &records).await?;
         let updates = self.take_updates(node, &mut records, &options).await?;
-        let batches = split_import(records, &options).map_err(|errors| Plan::of_errors(errors).fail(node))?;
-        let (report, batches) = plan(node, batches).await?;
-        let mut plan = Plan { report, notes, updates, ..Plan::default() };
+        let batches =
+            split_import(records, &options).map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
+        let (report, batches) = plan_batches(node, batches).await?;
+        let mut plan = ImportPlan { report, notes, updates, ..ImportPlan::default() };
         self.adjust_advice(&mut plan);
         let new_realm = match realm.zip(realm_args).filter(|_| plan.report.errors.is_empty()) {
-            Some((realm, args)) => args.plan(node, realm, &mut plan).await?,
+            Some((realm, args)) => args.plan_realm(node, realm, &mut plan).await?,
             None => None,
         };
         if !plan.report.errors.is_empty() {
-            return Err(plan.fail(node));
+            return Err(plan.report_failure(node));
         }
         let creates = plan.report.has_changes || new_realm.is_some();
         let has_changes = creates || !plan.updates.is_empty() || self.invite;
-        if !self.confirm(node, &plan, has_changes, if self.invite { "Import and invite?" } else { "Import?" })? {
+        if !self.confirm_plan(node, &plan, has_changes, if self.invite { "Import and invite?" } else { "Import?" })? {
             return Ok(());
         }
         let mut replicated = Ok(());
         if creates {
             let applied = read_receipt(self.write(node, new_realm, &batches).await?, &self.wait)?;
             if !node.json {
-                plan.finish(
+                plan.print_outcome(
                     node,
                     &format!("imported from {}{}", options.source, replication_note(node, &applied.receipt).await),
                 )?;
             }
             replicated = applied.replicated;
         }
-        self.update_and_invite(node, Plan { imported: true, ..plan }, &invitees).await.and(replicated)
+        self.update_and_invite(node, ImportPlan { imported: true, ..plan }, &invitees).await.and(replicated)
     }
 
-    async fn repair(&self, node: &RemoteNode, options: &keycloak::Options) -> Result<(), Failure> {
-        let refused = |errors| Plan::of_errors(errors).fail(node);
+    async fn repair_realm(&self, node: &RemoteNode, options: &keycloak::RealmOptions) -> Result<(), Failure> {
+        let refused = |errors| ImportPlan::from_errors(errors).report_failure(node);
         let (realm, repair, mut comparison) =
-            keycloak::repair(&read_files(&self.files)?, options).map_err(refused)?;
+            keycloak::prepare_repair(&read_files(&self.files)?, options).map_err(refused)?;
         comparison.retain_claims();
         let source = self.source.clone().unwrap_or_else(|| format!("keycloak/{realm}"));
         // This refuses options that name no record.
         split_import(repair.records().clone(), &options.import).map_err(refused)?;
         let scopes = Records { scopes: repair.records().scopes.clone(), ..Records::default() };
         let batches = split_import(scopes, &ImportOptions { source, ..ImportOptions::default() }).map_err(refused)?;
-        let (report, batches) = plan(node, batches).await?;
-        let mut plan = Plan { report, comparison: Some(comparison), ..Plan::default() };
-        import_repair::plan(node, &repair, &realm, &options.import, &mut plan).await?;
+        let (report, batches) = plan_batches(node, batches).await?;
+        let mut plan = ImportPlan { report, comparison: Some(comparison), ..ImportPlan::default() };
+        import_repair::plan_repair(node, &repair, &realm, &options.import, &mut plan).await?;
         if !plan.report.errors.is_empty() {
-            return Err(plan.fail(node));
+            return Err(plan.report_failure(node));
         }
         plan.report.has_changes |= !plan.repairs.is_empty();
-        if !self.confirm(node, &plan, plan.report.has_changes, "Repair?")? {
+        if !self.confirm_plan(node, &plan, plan.report.has_changes, "Repair?")? {
             return Ok(());
         }
         if !batches.is_empty() {
             self.write(node, None, &batches).await?;
         }
         let replicated = import_repair::apply(node, &repair, &plan.repairs, &self.wait).await?;
-        Plan { imported: true, ..plan }.finish(node, &format!("repaired the realm {realm}")).and(replicated)
+        ImportPlan { imported: true, ..plan }
+            .print_outcome(node, &format!("repaired the realm {realm}"))
+            .and(replicated)
     }
 
     fn check_usage(&self) -> Result<(), Failure> {
@@ -241,25 +245,31 @@ impl ImportArgs {
     }
 
     /// Prints the plan, and returns whether to carry it out.
-    fn confirm(&self, node: &RemoteNode, plan: &Plan, has_changes: bool, question: &str) -> Result<bool, Failure> {
+    fn confirm_plan(
+        &self,
+        node: &RemoteNode,
+        plan: &ImportPlan,
+        has_changes: bool,
+        question: &str,
+    ) -> Result<bool, Failure> {
         let is_asked = has_changes && !self.plan && !self.yes;
         match node.json {
-            true if is_asked => eprint!("{}", plan.text()),
+            true if is_asked => eprint!("{}", plan.to_text()),
             true => {}
-            false => crate::cli::print(&plan.text())?,
+            false => crate::cli::print(&plan.to_text())?,
         }
         if self.plan || !has_changes {
             let outcome = if has_changes { "nothing changed: this is only the plan" } else { import_plan::UNCHANGED };
-            return plan.finish(node, outcome).map(|()| false);
+            return plan.print_outcome(node, outcome).map(|()| false);
         }
-        if is_asked && !confirm::ask(question)? {
+        if is_asked && !confirm::prompt_yes_no(question)? {
             return Err(Failure::Failed("canceled; nothing was changed".into()));
         }
         Ok(true)
     }
 
     /// Adapts the plan's notices and notes to `--invite` and `--update`.
-    fn adjust_advice(&self, plan: &mut Plan) {
+    fn adjust_advice(&self, plan: &mut ImportPlan) {
         plan.report.notices.retain(|notice| !self.invite || notice.code != "no_password");
         let is_status = |column: &&csv::Column| {
             matches!(column.field, Some(csv::Field::Disabled | csv::Field::Status | csv::Field::NewStatus))
@@ -306,20 +316,21 @@ impl ImportArgs {
         for (row, _) in planned.iter_mut().zip(&records.users).filter(|(_, user)| self.is_skipped(&user.name)) {
             *row = PlannedRow::default();
         }
-        csv::take_updates(records, planned, options).map_err(|errors| Plan::of_errors(errors).fail(node))
+        csv::take_updates(records, planned, options)
+            .map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))
     }
 
     /// Completes a written import, and with `--json` prints the plan with the results.
     async fn update_and_invite(
         &self,
         node: &RemoteNode,
-        mut plan: Plan,
+        mut plan: ImportPlan,
         invitees: &BTreeSet<String>,
     ) -> Result<(), Failure> {
         let mut run = BulkRun::new(node, &self.wait);
         run.apply(&plan.updates).await?;
         if self.invite {
-            run.apply(&bulk::invitations(node, invitees).await?).await?;
+            run.apply(&bulk::plan_invitations(node, invitees).await?).await?;
         }
         if node.json {
             plan.results = std::mem::take(&mut run.results);
@@ -375,30 +386,33 @@ impl ImportArgs {
                     failure.message()
                 ))
             };
-            let applied = edit::update(node, ("PATCH", REALMS), ReadMode::Existing, &self.wait, derive).await;
+            let applied = edit::update(node, ("PATCH", REALMS_PATH), ReadMode::Existing, &self.wait, derive).await;
             last = Some(applied.map_err(refused)?.reply);
         }
-        let bar = progress("Importing", batches);
+        let bar = progress_bar("Importing", batches);
         for (index, batch) in batches.iter().enumerate() {
             let path = format!("/api/admin/import{}", if index + 1 == batches.len() { query.as_str() } else { "" });
             let interrupted = |failure: Failure| {
                 let remedy = "the import is incomplete: run the same command again to finish it";
                 Failure::Failed(format!("{}\n{remedy}", failure.message()))
             };
-            last = Some(post(node, &path, batch).await.map_err(interrupted)?);
-            bar.inc(size(batch));
+            last = Some(post_batch(node, &path, batch).await.map_err(interrupted)?);
+            bar.inc(record_count(batch));
         }
         last.ok_or_else(|| Failure::Failed(import_plan::UNCHANGED.into()))
     }
 }
 
 /// The report of all batches, and those of them that change something.
-async fn plan(node: &RemoteNode, batches: Vec<ImportRequest>) -> Result<(ImportReport, Vec<ImportRequest>), Failure> {
-    let bar = progress("Checking", &batches);
+async fn plan_batches(
+    node: &RemoteNode,
+    batches: Vec<ImportRequest>,
+) -> Result<(ImportReport, Vec<ImportRequest>), Failure> {
+    let bar = progress_bar("Checking", &batches);
     let (mut report, mut has_changes) = (ImportReport::default(), Vec::new());
     for batch in &batches {
-        let planned: ImportReport = post(node, "/api/admin/import/plan", batch).await?.decode()?;
-        bar.inc(size(batch));
+        let planned: ImportReport = post_batch(node, "/api/admin/import/plan", batch).await?.decode()?;
+        bar.inc(record_count(batch));
         has_changes.push(planned.has_changes);
         report.add(planned);
         if report.errors.len() == ImportReport::MAX_ERRORS {
@@ -411,38 +425,42 @@ async fn plan(node: &RemoteNode, batches: Vec<ImportRequest>) -> Result<(ImportR
 }
 
 /// Sends a batch, and repeats it while the node is busy. That is safe, because no record is written twice.
-async fn post(node: &RemoteNode, path: &str, batch: &ImportRequest) -> Result<Reply, Failure> {
+async fn post_batch(node: &RemoteNode, path: &str, batch: &ImportRequest) -> Result<Reply, Failure> {
     let (body, endpoint) = (serde_json::to_vec(batch).map_err(|e| Failure::Failed(e.to_string()))?, ("POST", path));
     let body = Zeroizing::new(body);
     let send = || node.send_bytes(&node.origin, endpoint, Some(("application/json", body.to_vec())));
     let mut answer = send().await.map_err(Failure::Failed)?;
-    for _ in 1..ATTEMPTS {
+    for _ in 1..MAX_ATTEMPTS {
         if answer.status != 503 {
             break;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
         answer = send().await.map_err(Failure::Failed)?;
     }
     match (answer.status, ErrorBody::deserialize(&answer.body)) {
         (404, _) => Err(Failure::Failed(format!("{} does not support imports: upgrade it first", node.origin))),
         (400..=499, Ok(error)) => Err(Failure::Failed(error.message)),
-        _ => Ok(Reply::new(&node.origin, endpoint, answer.success(&node.origin).map_err(Failure::Failed)?.body)),
+        _ => Ok(Reply::new(
+            &node.origin,
+            endpoint,
+            answer.require_success(&node.origin).map_err(Failure::Failed)?.body,
+        )),
     }
 }
 
-fn size(ImportRequest { records, .. }: &ImportRequest) -> u64 {
+fn record_count(ImportRequest { records, .. }: &ImportRequest) -> u64 {
     (records.scopes.len() + records.groups.len() + records.users.len() + records.apps.len()) as u64
 }
 
 /// A progress bar on standard error, which is hidden unless that is a terminal.
-fn progress(action: &'static str, batches: &[ImportRequest]) -> ProgressBar {
+fn progress_bar(action: &'static str, batches: &[ImportRequest]) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len} records, {eta} left");
-    let bar = ProgressBar::new(batches.iter().map(size).sum()).with_message(action);
+    let bar = ProgressBar::new(batches.iter().map(record_count).sum()).with_message(action);
     bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar())).with_finish(ProgressFinish::AndClear)
 }
 
 /// Reads the files, and the regular files in the directories. Their total size is checked first.
-fn read_files(arguments: &[PathBuf]) -> Result<Vec<File>, Failure> {
+fn read_files(arguments: &[PathBuf]) -> Result<Vec<InputFile>, Failure> {
     let unreadable = |path: &Path, error: io::Error| Failure::Failed(format!("{}: {error}", path.display()));
     let mut paths = Vec::new();
     for argument in arguments {
@@ -481,7 +499,7 @@ fn read_files(arguments: &[PathBuf]) -> Result<Vec<File>, Failure> {
         room = limit
             .checked_sub(read.map_err(|error| unreadable(path, error))? as u64)
             .ok_or_else(|| too_large(path))?;
-        files.push(File { name: show::printable(&path.display().to_string()), bytes });
+        files.push(InputFile { name: show::printable(&path.display().to_string()), bytes });
     }
     Ok(files)
 }

@@ -6,10 +6,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportCounts, ImportReport, Note};
-use symbolon_import::keycloak::{Comparison, Difference, Outcome};
+use symbolon_import::keycloak::{ComparisonOutcome, Difference, RealmComparison};
 
 use super::connection::RemoteNode;
-use super::import_repair::Step;
+use super::import_repair::RepairStep;
 use super::show::{self, printable};
 use crate::cli::Failure;
 
@@ -22,7 +22,7 @@ const MAX_PARAGRAPHS: usize = 50;
 
 /// The plan, as `--json` prints it.
 #[derive(Default, Serialize)]
-pub(super) struct Plan {
+pub(super) struct ImportPlan {
     #[serde(flatten)]
     pub report: ImportReport,
     /// What the reader of the files left out or changed.
@@ -31,10 +31,10 @@ pub(super) struct Plan {
     pub realm_urls: Option<String>,
     /// What changes for each Keycloak client.
     #[serde(flatten)]
-    pub comparison: Option<Comparison>,
+    pub comparison: Option<RealmComparison>,
     /// The edits of `--repair`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub repairs: Vec<Step>,
+    pub repairs: Vec<RepairStep>,
     /// Whether the plan was carried out.
     pub imported: bool,
     /// The changes to existing users.
@@ -45,13 +45,13 @@ pub(super) struct Plan {
     pub results: Vec<Value>,
 }
 
-impl Plan {
-    pub(super) fn of_errors(errors: Vec<Note>) -> Plan {
-        Plan { report: ImportReport { errors, ..ImportReport::default() }, ..Plan::default() }
+impl ImportPlan {
+    pub(super) fn from_errors(errors: Vec<Note>) -> ImportPlan {
+        ImportPlan { report: ImportReport { errors, ..ImportReport::default() }, ..ImportPlan::default() }
     }
 
     /// The failure that lists the plan's errors. With `--json`, the plan is printed as well.
-    pub(super) fn fail(&self, node: &RemoteNode) -> Failure {
+    pub(super) fn report_failure(&self, node: &RemoteNode) -> Failure {
         if node.json
             && let Err(failure) = show::json(&json!(self))
         {
@@ -68,11 +68,11 @@ impl Plan {
     }
 
     /// Prints the outcome, or with `--json` the whole plan.
-    pub(super) fn finish(&self, node: &RemoteNode, outcome: &str) -> Result<(), Failure> {
+    pub(super) fn print_outcome(&self, node: &RemoteNode, outcome: &str) -> Result<(), Failure> {
         if node.json { show::json(&json!(self)) } else { show::line(&printable(outcome)) }
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(super) fn to_text(&self) -> String {
         let ImportReport { users, groups, apps, scopes, .. } = self.report;
         let mut text = "        CREATE  EXISTING  ALREADY IMPORTED  SKIPPED\n".to_owned();
         for (kind, counts) in [("users", users), ("groups", groups), ("apps", apps), ("scopes", scopes)] {
@@ -82,7 +82,11 @@ impl Plan {
             }
         }
         if !self.updates.is_empty() {
-            text += &format!("\nUsers to update: {}\n{}", self.updates.len(), super::bulk::describe(&self.updates));
+            text += &format!(
+                "\nUsers to update: {}\n{}",
+                self.updates.len(),
+                super::bulk::describe_requests(&self.updates)
+            );
         }
         if !self.repairs.is_empty() {
             let objects = BTreeSet::from_iter(self.repairs.iter().map(|step| &step.object));
@@ -100,38 +104,38 @@ impl Plan {
             notes.entry(note.message.as_str()).or_default().push(&*note.location);
         }
         let (summaries, mut repairs) =
-            (Vec::from_iter(self.repairs.iter().map(Step::summary)), BTreeMap::<_, Vec<_>>::new());
+            (Vec::from_iter(self.repairs.iter().map(RepairStep::summary)), BTreeMap::<_, Vec<_>>::new());
         for (step, summary) in self.repairs.iter().zip(&summaries) {
             repairs.entry(summary.as_str()).or_default().push(&*step.object);
         }
-        text += &paragraphs(repairs, ", ", MAX_NAMED);
-        text.extend(self.comparison.iter().map(verdicts));
+        text += &format_paragraphs(repairs, ", ", MAX_NAMED);
+        text.extend(self.comparison.iter().map(format_app_differences));
         // No number of other notices may hide who receives a role.
         let is_role = |code: &str| ["administrator", "help_desk"].contains(&code);
         let roles = self.report.notices.iter().filter(|notice| is_role(&notice.code)).map(|notice| &*notice.message);
         let (mut notices, mut granted) = (self.report.grouped_notices(), BTreeMap::new());
         granted.extend(roles.filter_map(|message| notices.remove_entry(message)));
-        text + &paragraphs(notes, "; ", MAX_NAMED)
-            + &paragraphs(notices, ", ", MAX_NAMED)
-            + &paragraphs(granted, ", ", usize::MAX)
+        text + &format_paragraphs(notes, "; ", MAX_NAMED)
+            + &format_paragraphs(notices, ", ", MAX_NAMED)
+            + &format_paragraphs(granted, ", ", usize::MAX)
             + "\n"
     }
 }
 
 /// Every app with all of its differences. Unlike other paragraphs, these are never shortened.
-fn verdicts(comparison: &Comparison) -> String {
+fn format_app_differences(comparison: &RealmComparison) -> String {
     let section = |heading: &str, differences: &[Difference]| {
         let lines = differences.iter().map(|difference| printable(&difference.to_string()));
         lines.fold(format!("\n{}\n", printable(heading)), |text, line| text + "  " + &line + "\n")
     };
     let apps = comparison.verdicts.iter().map(|app| {
         let verdict = match app.verdict {
-            Outcome::Unchanged => "unchanged",
-            Outcome::Changed if app.differences.iter().all(|it| it.claim.is_none()) => {
+            ComparisonOutcome::Unchanged => "unchanged",
+            ComparisonOutcome::Changed if app.differences.iter().all(|it| it.claim.is_none()) => {
                 "same claims, different settings"
             }
-            Outcome::Changed => "different claims",
-            Outcome::NotImported => "not imported",
+            ComparisonOutcome::Changed => "different claims",
+            ComparisonOutcome::NotImported => "not imported",
         };
         section(&format!("App {}: {verdict}", app.client_id), &app.differences)
     });
@@ -139,7 +143,7 @@ fn verdicts(comparison: &Comparison) -> String {
 }
 
 /// A paragraph for each message, with its first records. The most frequent messages come first.
-fn paragraphs(messages: BTreeMap<&str, Vec<&str>>, separator: &str, max_named: usize) -> String {
+fn format_paragraphs(messages: BTreeMap<&str, Vec<&str>>, separator: &str, max_named: usize) -> String {
     let mut messages = Vec::from_iter(messages);
     messages.sort_by_key(|(_, records)| std::cmp::Reverse(records.len()));
     let mut text = String::new();
@@ -172,7 +176,7 @@ mod tests {
         let distinct = (0..1000).map(|n| notice("needs_link", format!("other{n}"), format!("a reason {n}")));
         let admins = (0..30).map(|n| notice("administrator", format!("admin{n}"), "role".into()));
         let report = ImportReport { notices: equal.chain(distinct).chain(admins).collect(), ..Default::default() };
-        let text = Plan { report, ..Plan::default() }.text();
+        let text = ImportPlan { report, ..ImportPlan::default() }.to_text();
         assert_eq!(text.matches("equal").count(), 1);
         assert!(text.contains("990") && text.contains("admin29") && text.lines().count() < 200, "{text}");
     }

@@ -8,16 +8,16 @@ use symbolon_api::clients::ClientResponse;
 use symbolon_api::groups::GroupResponse;
 use symbolon_api::import::{ImportOptions, Note};
 use symbolon_api::settings::SettingsSection;
-use symbolon_import::keycloak::{self, Comparison, Options};
-use symbolon_import::{File, Parsed};
+use symbolon_import::keycloak::{self, RealmComparison, RealmOptions};
+use symbolon_import::{InputFile, ParseResult};
 
 use super::connection::RemoteNode;
 use super::fetch_all;
-use super::import_plan::Plan;
+use super::import_plan::ImportPlan;
 use crate::cli::Failure;
 
 /// The settings section that lists the Keycloak realms whose URLs the nodes serve.
-pub(super) const REALMS: &str = "/api/admin/settings/keycloak";
+pub(super) const REALMS_PATH: &str = "/api/admin/settings/keycloak";
 const NOT_ISOLATED: &str = "realms in one cluster are not isolated: each realm's users can sign in to the other \
                             realms' apps, and roles with the same name are the same role";
 
@@ -37,7 +37,7 @@ pub(in crate::cli) struct RealmArgs {
     pub(super) repair: bool,
     /// The verdicts, once the files are read.
     #[arg(skip)]
-    comparison: OnceCell<Comparison>,
+    comparison: OnceCell<RealmComparison>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -49,15 +49,15 @@ enum WeakSetting {
 }
 
 impl RealmArgs {
-    pub(super) async fn options(
+    pub(super) async fn keycloak_options(
         &self,
         node: &RemoteNode,
         realm: Option<String>,
         import: ImportOptions,
-    ) -> Result<Options, Failure> {
+    ) -> Result<RealmOptions, Failure> {
         let (mut admin_group, mut groups) = (None, BTreeSet::new());
         if import.administrators || self.repair {
-            let roles = node.ask_new_route(("GET", "/api/admin/role-groups"), None).await?;
+            let roles = node.call_new_route(("GET", "/api/admin/role-groups"), None).await?;
             admin_group = roles.json["admin_group"].as_str().map(str::to_owned);
         }
         if !import.map_groups.is_empty() && !self.repair {
@@ -65,24 +65,24 @@ impl RealmArgs {
         }
         let allows_short_secrets = self.allow_weak.contains(&WeakSetting::ShortSecret);
         let allows_no_pkce = self.allow_weak.contains(&WeakSetting::NoPkce);
-        Ok(Options { realm, allows_short_secrets, allows_no_pkce, import, admin_group, groups })
+        Ok(RealmOptions { realm, allows_short_secrets, allows_no_pkce, import, admin_group, groups })
     }
 
-    pub(super) fn read(&self, files: &[File], options: &Options) -> Parsed {
-        let (source, comparison) = keycloak::translate(files, options)?;
+    pub(super) fn read(&self, files: &[InputFile], options: &RealmOptions) -> ParseResult {
+        let (source, comparison) = keycloak::translate_realm(files, options)?;
         self.comparison.get_or_init(|| comparison);
         Ok(source)
     }
 
     /// Adds the realm to the plan. Returns it if it must be added to the served realms.
-    pub(super) async fn plan(
+    pub(super) async fn plan_realm(
         &self,
         node: &RemoteNode,
         realm: String,
-        plan: &mut Plan,
+        plan: &mut ImportPlan,
     ) -> Result<Option<String>, Failure> {
         plan.comparison = self.comparison.get().cloned();
-        let section: SettingsSection = node.get(REALMS).await?;
+        let section: SettingsSection = node.get(REALMS_PATH).await?;
         let listed = section.values.get("realms").and_then(|realms| realms.as_array()).into_iter().flatten();
         let served: Vec<String> = listed.filter_map(|name| name.as_str()).map(str::to_owned).collect();
         // A realm whose URLs are off is still named by its apps.

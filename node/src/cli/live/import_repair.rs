@@ -10,12 +10,12 @@ use symbolon_api::groups::GroupResponse;
 use symbolon_api::import::{ImportOptions, Note};
 use symbolon_api::users::UserResponse;
 use symbolon_core::state::name::normalize_name;
-use symbolon_import::keycloak::{Edit, Record, Repair};
-use symbolon_import::note;
+use symbolon_import::keycloak::{RealmRepair, RecordIndex, RepairEdit};
+use symbolon_import::note_at;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::edit::{self, ReadMode};
-use super::import_plan::Plan;
+use super::import_plan::ImportPlan;
 use super::{WaitArgs, fetch_all};
 use crate::cli::Failure;
 
@@ -27,42 +27,42 @@ const OTHER_APP: &str =
 
 /// One edit.
 #[derive(Serialize)]
-pub(super) struct Step {
+pub(super) struct RepairStep {
     /// The kind and the name, such as `user ada`.
     pub object: String,
     #[serde(flatten)]
-    edit: Edit,
+    edit: RepairEdit,
     #[serde(skip)]
     path: String,
     #[serde(skip)]
-    action: Action,
+    action: RepairAction,
 }
 
 #[derive(Clone, Copy)]
-enum Action {
-    Convert(Record),
+enum RepairAction {
+    Convert(RecordIndex),
     RemoveCopies { is_converting: bool },
 }
 
-impl Action {
-    fn edit(self, repair: &Repair, stored: &Value) -> Edit {
+impl RepairAction {
+    fn into_edit(self, repair: &RealmRepair, stored: &Value) -> RepairEdit {
         match self {
-            Action::Convert(record) => repair.convert(record, stored),
-            Action::RemoveCopies { is_converting } => repair.remove_copies(stored, is_converting),
+            RepairAction::Convert(record) => repair.convert(record, stored),
+            RepairAction::RemoveCopies { is_converting } => repair.remove_copies(stored, is_converting),
         }
     }
 }
 
-impl Step {
-    fn new(repair: &Repair, (record, stored): &(Record, Value), action: Action) -> Step {
+impl RepairStep {
+    fn new(repair: &RealmRepair, (record, stored): &(RecordIndex, Value), action: RepairAction) -> RepairStep {
         let (kind, collection, key) = match record {
-            Record::Group(_) => ("group", "groups", "name"),
-            Record::User(_) => ("user", "users", "username"),
-            Record::App(_) => ("app", "clients", "client_id"),
+            RecordIndex::Group(_) => ("group", "groups", "name"),
+            RecordIndex::User(_) => ("user", "users", "username"),
+            RecordIndex::App(_) => ("app", "clients", "client_id"),
         };
         let name = stored[key].as_str().unwrap_or_default();
-        let path = format!("/api/admin/{collection}/{}", segment(name));
-        Step { object: format!("{kind} {name}"), edit: action.edit(repair, stored), path, action }
+        let path = format!("/api/admin/{collection}/{}", path_segment(name));
+        RepairStep { object: format!("{kind} {name}"), edit: action.into_edit(repair, stored), path, action }
     }
 
     /// What the step does, without values, so that similar steps share a paragraph.
@@ -86,12 +86,12 @@ impl Step {
 }
 
 /// Adds the steps to the plan: attributes, then apps, then removals, so that no app lacks a claim in between.
-pub(super) async fn plan(
+pub(super) async fn plan_repair(
     node: &RemoteNode,
-    repair: &Repair,
+    repair: &RealmRepair,
     realm: &str,
     options: &ImportOptions,
-    plan: &mut Plan,
+    plan: &mut ImportPlan,
 ) -> Result<(), Failure> {
     let mut others = BTreeMap::from_iter(
         fetch_all::<ClientResponse>(node, "clients").await?.into_iter().map(|(app, json)| (app.client_id, json)),
@@ -102,47 +102,48 @@ pub(super) async fn plan(
     {
         let id = options.map_apps.get(&app.client_id).unwrap_or(&app.client_id);
         match others.remove(id).filter(|stored| stored["keycloak_realm"] == realm) {
-            Some(stored) => apps.push((Record::App(at), stored)),
-            None => plan.notes.push(note(&app.location, NOT_FOUND)),
+            Some(stored) => apps.push((RecordIndex::App(at), stored)),
+            None => plan.notes.push(note_at(&app.location, NOT_FOUND)),
         }
     }
     if apps.is_empty() {
         let message = "the cluster has no app of this realm: import it without --repair";
-        plan.report.errors.push(note(format!("realm {realm}"), message));
+        plan.report.errors.push(note_at(format!("realm {realm}"), message));
         return Ok(());
     }
-    let convert = |object: &(Record, Value)| Step::new(repair, object, Action::Convert(object.0));
+    let convert = |object: &(RecordIndex, Value)| RepairStep::new(repair, object, RepairAction::Convert(object.0));
     let apps = Vec::from_iter(apps.iter().map(convert));
     // Once the apps are converted, a missing attribute is an administrator's decision.
     let is_converting = apps.iter().any(|step| !step.edit.patch.is_empty());
     let owners = find_groups_and_users(node, repair, options, &mut plan.notes).await?;
-    let removals = owners.iter().map(|owner| Step::new(repair, owner, Action::RemoveCopies { is_converting }));
+    let removals =
+        owners.iter().map(|owner| RepairStep::new(repair, owner, RepairAction::RemoveCopies { is_converting }));
     for step in owners.iter().filter(|_| is_converting).map(convert).chain(apps).chain(removals) {
-        plan.notes.extend(step.edit.notes.iter().map(|message| note(&step.object, message)));
-        plan.report.errors.extend(step.edit.conflicts.iter().map(|message| note(&step.object, message)));
+        plan.notes.extend(step.edit.notes.iter().map(|message| note_at(&step.object, message)));
+        plan.report.errors.extend(step.edit.conflicts.iter().map(|message| note_at(&step.object, message)));
         plan.repairs.extend(Some(step).filter(|step| !step.edit.patch.is_empty()));
     }
     if plan.repairs.iter().any(|step| step.edit.patch.contains_key("claims")) {
         let unmapped = others.iter().filter(|(_, app)| app["mapped_claims_only"] != true);
-        plan.notes.extend(unmapped.map(|(id, _)| note(format!("app {id}"), OTHER_APP)));
+        plan.notes.extend(unmapped.map(|(id, _)| note_at(format!("app {id}"), OTHER_APP)));
     }
     Ok(())
 }
 
 async fn find_groups_and_users(
     node: &RemoteNode,
-    repair: &Repair,
+    repair: &RealmRepair,
     options: &ImportOptions,
     notes: &mut Vec<Note>,
-) -> Result<Vec<(Record, Value)>, Failure> {
+) -> Result<Vec<(RecordIndex, Value)>, Failure> {
     let (records, mut found) = (repair.records(), Vec::new());
     let mut groups = BTreeMap::from_iter(
         fetch_all::<GroupResponse>(node, "groups").await?.into_iter().map(|(it, json)| (it.name, json)),
     );
     for (at, group) in records.groups.iter().enumerate().filter(|(_, it)| !options.skip_groups.contains(&it.name)) {
         match groups.remove(options.map_groups.get(&group.name).unwrap_or(&group.name)) {
-            Some(stored) => found.push((Record::Group(at), stored)),
-            None => notes.push(note(&group.location, NOT_FOUND)),
+            Some(stored) => found.push((RecordIndex::Group(at), stored)),
+            None => notes.push(note_at(&group.location, NOT_FOUND)),
         }
     }
     let (mut users, mut names) = (BTreeMap::new(), BTreeMap::new());
@@ -167,13 +168,13 @@ async fn find_groups_and_users(
             }
         };
         match name.and_then(|name| users.remove(name)) {
-            Some(stored) => found.push((Record::User(at), stored)),
-            None => notes.push(note(&user.location, NOT_FOUND)),
+            Some(stored) => found.push((RecordIndex::User(at), stored)),
+            None => notes.push(note_at(&user.location, NOT_FOUND)),
         }
     }
     for (kind, others) in [("group", groups), ("user", users)] {
         let with_copies = others.iter().filter(|(_, stored)| !repair.remove_copies(stored, true).patch.is_empty());
-        notes.extend(with_copies.map(|(name, _)| note(format!("{kind} {name}"), NOT_EXPORTED)));
+        notes.extend(with_copies.map(|(name, _)| note_at(format!("{kind} {name}"), NOT_EXPORTED)));
     }
     Ok(found)
 }
@@ -182,13 +183,13 @@ async fn find_groups_and_users(
 /// all earlier ones.
 pub(super) async fn apply(
     node: &RemoteNode,
-    repair: &Repair,
-    steps: &[Step],
+    repair: &RealmRepair,
+    steps: &[RepairStep],
     wait: &WaitArgs,
 ) -> Result<Result<(), Failure>, Failure> {
     let (no_wait, mut replicated) = (WaitArgs { wait: None, timeout: Some(0.0) }, Ok(()));
     for (index, step) in steps.iter().enumerate() {
-        let derive = async |stored: &Value| match step.action.edit(repair, stored) {
+        let derive = async |stored: &Value| match step.action.into_edit(repair, stored) {
             edit if edit == step.edit => Ok(json!(edit.patch)),
             _ => Err(Failure::Failed("it was changed after the plan was made".into())),
         };

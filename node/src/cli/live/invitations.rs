@@ -13,9 +13,9 @@ use symbolon_server::cluster::join;
 use symbolon_server::crypto::provider;
 use symbolon_server::date::date_time;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change_or, fetch_all, replication_note, show_list, submit, time_args};
+use super::{WaitArgs, apply_change_or, fetch_all, replication_note, show_list, submit_change, time_args};
 use crate::cli::Failure;
 
 const USER_INVITATIONS: &str = "/api/admin/invitations";
@@ -57,14 +57,14 @@ impl InvitationCommand {
             InvitationCommand::Create { description, uses, expires, groups, wait } => {
                 let (expires_in_s, groups) = (Some(expires.as_secs()), groups.into_iter().collect());
                 let body = json!(InvitationBody { description, expires_in_s, max_uses: Some(uses), groups });
-                let applied = submit(node, ("POST", USER_INVITATIONS), Some(&body), &wait).await?;
+                let applied = submit_change(node, ("POST", USER_INVITATIONS), Some(&body), &wait).await?;
                 let CreatedInvitation { id, link, expires } = applied.reply.decode()?;
                 if node.json {
                     show::json(&applied.reply.json)?;
                 } else {
                     let (id, holders) = (show::printable(&id), replication_note(node, &applied.receipt).await);
                     eprintln!("created invitation {id}{holders}");
-                    eprintln!("The link is shown only once. Uses: {uses}. Expires: {}.", time(expires));
+                    eprintln!("The link is shown only once. Uses: {uses}. Expires: {}.", format_time(expires));
                     show::line(&show::printable(&link))?;
                 }
                 applied.replicated
@@ -84,7 +84,7 @@ impl InvitationCommand {
     }
 }
 
-fn time(seconds: u64) -> String {
+fn format_time(seconds: u64) -> String {
     date_time(Wall(seconds.saturating_mul(1000)))
 }
 
@@ -101,7 +101,7 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
     if !node.json {
         for (invitation, row) in &mut invitations {
             row["uses"] = format!("{}/{}", invitation.uses, invitation.max_uses).into();
-            row["expires"] = time(invitation.expires).into();
+            row["expires"] = format_time(invitation.expires).into();
             row["users"] = invitation.users.iter().map(|user| Value::from(&*user.username)).collect();
         }
     }
@@ -110,16 +110,16 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 async fn revoke(node: &RemoteNode, collection: &str, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
-    let (path, done) = (format!("{collection}/{}", segment(id)), format!("revoked invitation {id}"));
-    change_or(node, ("DELETE", &path), wait, &done, &format!("invitation {id} is already revoked")).await
+    let (path, done) = (format!("{collection}/{}", path_segment(id)), format!("revoked invitation {id}"));
+    apply_change_or(node, ("DELETE", &path), wait, &done, &format!("invitation {id} is already revoked")).await
 }
 
 /// `symbolon node invitations`.
 pub(super) async fn list_for_nodes(node: &RemoteNode) -> Result<(), Failure> {
     let mut invitations =
-        node.ask(("GET", NODE_INVITATIONS), None).await?.items::<ListedNodeInvitation>("invitations")?;
+        node.call(("GET", NODE_INVITATIONS), None).await?.decode_items::<ListedNodeInvitation>("invitations")?;
     if !node.json {
-        invitations.iter_mut().for_each(|(invitation, row)| row["expires"] = time(invitation.expires).into());
+        invitations.iter_mut().for_each(|(invitation, row)| row["expires"] = format_time(invitation.expires).into());
     }
     let columns =
         [field("id"), column("created on", "created_on"), field("status"), field("expires"), field("joined")];

@@ -29,7 +29,7 @@ impl IssuerWarning {
 
     /// Requests the warning from a node. A failed request yields no warning, so that it fails no other command.
     pub(super) async fn fetch(node: &RemoteNode) -> Option<IssuerWarning> {
-        IssuerWarning::from_status(&node.ask(("GET", "/api/admin/status"), None).await.ok()?.decode_or_warn()?)
+        IssuerWarning::from_status(&node.call(("GET", "/api/admin/status"), None).await.ok()?.decode_or_warn()?)
     }
 
     /// Prints the warning to standard error, where it does not disturb scripts.

@@ -3,9 +3,9 @@
 use clap::Subcommand;
 use symbolon_api::keys::SigningKeyInfo;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
-use super::{WaitArgs, change, fetch_all, list, submit};
+use super::{WaitArgs, apply_change, fetch_all, list, submit_change};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -43,13 +43,13 @@ impl KeyCommand {
                 if node.json { show::json(key) } else { show::fields(key) }
             }
             KeyCommand::Rotate(wait) => {
-                let applied = submit(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
+                let applied = submit_change(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
                 let pending = "a key rotation is in progress: see `symbolon key list`";
                 applied.report(node, "published a new signing key", pending).await.map(drop)
             }
             KeyCommand::Withdraw { kid, wait } => {
-                let path = format!("/api/admin/keys/{}", segment(&kid));
-                change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await.map(drop)
+                let path = format!("/api/admin/keys/{}", path_segment(&kid));
+                apply_change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await.map(drop)
             }
         }
     }

@@ -8,8 +8,8 @@ use symbolon_api::error::ErrorBody;
 use symbolon_core::state::MAX_APP_LOGO_BYTES;
 use symbolon_server::setup::branding::Logo;
 
-use super::connection::{RemoteNode, segment};
-use super::{WaitArgs, change_or, clients, read_receipt};
+use super::connection::{RemoteNode, path_segment};
+use super::{WaitArgs, apply_change_or, clients, read_receipt};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 
@@ -31,10 +31,10 @@ impl LogoArgs {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let logo = self.file.as_deref().map(read).transpose()?;
         let id = clients::resolve_id(node, &self.name).await?;
-        let path = format!("/api/admin/clients/{}/logo", segment(&id));
+        let path = format!("/api/admin/clients/{}/logo", path_segment(&id));
         let Some(logo) = logo else {
             let (done, unchanged) = (format!("removed the logo of {id}"), format!("{id} has no uploaded logo"));
-            return change_or(node, ("DELETE", &path), &self.wait, &done, &unchanged).await;
+            return apply_change_or(node, ("DELETE", &path), &self.wait, &done, &unchanged).await;
         };
         let path = format!("{path}{}", self.wait.query()?);
         let (endpoint, body) = (("PUT", path.as_str()), (logo.content_type, logo.bytes.to_vec()));
@@ -42,7 +42,7 @@ impl LogoArgs {
         if let (400..=499, Ok(error)) = (answer.status, ErrorBody::deserialize(&answer.body)) {
             return Err(Failure::Failed(error.message));
         }
-        let answer = answer.success(&node.origin).map_err(Failure::Failed)?;
+        let answer = answer.require_success(&node.origin).map_err(Failure::Failed)?;
         let applied = read_receipt(Reply::new(&node.origin, endpoint, answer.body), &self.wait)?;
         let unchanged = format!("nothing changed: {id} already has this logo");
         applied.report(node, &format!("saved the logo of {id}"), &unchanged).await.map(drop)

@@ -21,7 +21,7 @@ impl MailCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let MailCommand::Test { address } = self;
         let body = json!(TestMailBody { to: address.clone() });
-        let reply = node.ask(("POST", "/api/admin/mail/test"), Some(&body)).await?;
+        let reply = node.call(("POST", "/api/admin/mail/test"), Some(&body)).await?;
         let TestMailResult { answer, .. } = reply.decode()?;
         match node.json {
             true => show::json(&reply.json),

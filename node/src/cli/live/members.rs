@@ -18,20 +18,20 @@ use symbolon_core::state::{Statement, StatementKind};
 use zeroize::Zeroizing;
 
 use super::changed::SinceArgs;
-use super::connection::{RemoteNode, now, segment};
+use super::connection::{RemoteNode, now, path_segment};
 use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
 use super::rejection::invalid_field;
 use super::show::{self, column, field};
-use super::{WaitArgs, change, invitations};
-use crate::cli::{Failure, ask_password};
+use super::{WaitArgs, apply_change, invitations};
+use crate::cli::{Failure, prompt_for_password};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::crypto::provider as crypto;
 
 /// How long a leaving node waits until other members have vouched for the nodes that it invited, and the pause between
 /// two checks.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
-const POLL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The maximum number of membership statements in one request.
 const BATCH_SIZE: usize = 16;
 /// The lengths at which a generated password is tried. Only the node knows the policy that it enforces.
@@ -119,7 +119,7 @@ impl NodeCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
             NodeCommand::Invite => {
-                let invite = async || node.ask(("POST", "/api/admin/members/invite"), None).await;
+                let invite = async || node.call(("POST", "/api/admin/members/invite"), None).await;
                 // The warning comes first, because the cluster key's message leads directly to the invitation.
                 IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
                 warn_if_unconfirmed(node).await;
@@ -149,15 +149,16 @@ impl NodeCommand {
             }
             NodeCommand::CreateKey => create_key(node).await,
             NodeCommand::List if node.json => {
-                let members = node.ask(("GET", "/api/admin/members"), None).await?.items::<Member>("members")?;
+                let members =
+                    node.call(("GET", "/api/admin/members"), None).await?.decode_items::<Member>("members")?;
                 show::json(&members.into_iter().map(|(_, json)| json).collect())
             }
             NodeCommand::List => Membership::read(node).await?.show(),
-            NodeCommand::Changed(since) => since.read(node, &[]).await?.show(node),
+            NodeCommand::Changed(since) => since.read(node, &[]).await?.print_entries(node),
             NodeCommand::Resume { from } => super::recovery::resume(node, from).await,
             NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
-            NodeCommand::Leave => leave(node).await,
-            NodeCommand::Expel(expulsion) => expel(node, expulsion).await,
+            NodeCommand::Leave => leave_cluster(node).await,
+            NodeCommand::Expel(expulsion) => expel_nodes(node, expulsion).await,
             NodeCommand::Renew(wait) => {
                 let known = Membership::read(node).await?;
                 let key = known.prompt_key()?;
@@ -212,7 +213,8 @@ async fn init_cluster_key(node: &RemoteNode) -> Result<Option<Zeroizing<String>>
     let (secret, key) = crypto::production().generate_signing_key();
     let first = Statement::sign(&*key, &key.public(), (StatementKind::Admit, id), None, now());
     let statement = URL_SAFE_NO_PAD.encode(first.to_bytes());
-    if let Err(refusal) = node.ask(("POST", "/api/admin/members/found"), Some(&json!(Founding { statement }))).await {
+    if let Err(refusal) = node.call(("POST", "/api/admin/members/found"), Some(&json!(Founding { statement }))).await
+    {
         // The response may have been lost after the node accepted the key. The key must then still be shown, because
         // this is its only copy.
         let current = Membership::read(node).await.ok().and_then(|known| known.cluster_key);
@@ -231,22 +233,24 @@ async fn init_cluster_key(node: &RemoteNode) -> Result<Option<Zeroizing<String>>
     Ok(Some(encoded))
 }
 
-async fn leave(node: &RemoteNode) -> Result<(), Failure> {
+async fn leave_cluster(node: &RemoteNode) -> Result<(), Failure> {
     let started = tokio::time::Instant::now();
     loop {
-        let answer = node.ask(("POST", "/api/admin/members/leave"), None).await?;
-        let LeaveResult { state, resting_on_it, audit_log } = answer.decode()?;
+        let response = node.call(("POST", "/api/admin/members/leave"), None).await?;
+        let LeaveResult { state, resting_on_it, audit_log } = response.decode()?;
         if state == "left" && audit_log.as_deref() != Some("complete") {
             eprintln!(
                 "symbolon: warning: no peer has received this node's whole audit log: before you stop the node, save \
                  the output of `symbolon audit --here --json --limit 500000`"
             );
         }
-        let dependents = node.names(&resting_on_it.unwrap_or_default()).await;
+        let dependents = node.format_node_names(&resting_on_it.unwrap_or_default()).await;
         match state.as_str() {
-            "left" if node.json => return show::json(&answer.json),
+            "left" if node.json => return show::json(&response.json),
             "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
-            "waits" if audit_log.is_some() || started.elapsed() < LEAVE_TIMEOUT => tokio::time::sleep(POLL).await,
+            "waits" if audit_log.is_some() || started.elapsed() < LEAVE_TIMEOUT => {
+                tokio::time::sleep(POLL_INTERVAL).await
+            }
             "waits" => {
                 let problem = "still depend on this node for their membership, and none of the members that could \
                      re-sign it is reachable";
@@ -262,7 +266,7 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
     }
 }
 
-async fn expel(
+async fn expel_nodes(
     node: &RemoteNode,
     ExpelArgs { nodes, keep, compromised, since, wait }: ExpelArgs,
 ) -> Result<(), Failure> {
@@ -284,7 +288,7 @@ async fn expel(
         .members
         .iter()
         .filter(|member| !member.by_cluster_key && !is_in(member, &leaving) && !is_in(member, &kept));
-    let unverified: Vec<String> = unverified.map(describe).collect();
+    let unverified: Vec<String> = unverified.map(describe_member).collect();
     if !unverified.is_empty() {
         return Err(Failure::Usage(format!(
             "these members were admitted without the cluster key, so a compromised node could have added \
@@ -300,13 +304,13 @@ async fn expel(
     let signed = signed
         .chain(leaving.iter().map(|member| sign_statement(&*key, StatementKind::Remove, member)))
         .collect::<Result<_, _>>()?;
-    let out: Vec<String> = leaving.iter().map(|member| describe(member)).collect();
+    let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     if !compromised {
         expelled?;
-        advise(node, &leaving)?;
-        return if since.is_given() { since.read(node, &ids).await?.show(node) } else { Ok(()) };
+        print_expel_advice(node, &leaving)?;
+        return if since.is_given() { since.read(node, &ids).await?.print_entries(node) } else { Ok(()) };
     }
     // A slow peer must not delay the resets.
     if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
@@ -315,7 +319,7 @@ async fn expel(
     // The changed entries are read first, because the next steps change entries, too.
     let changed = since.read(node, &ids).await;
     let mut steps = reset_after_compromise(node, &out).await;
-    steps.push(changed.and_then(|changed| changed.show(node)));
+    steps.push(changed.and_then(|changed| changed.print_entries(node)));
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
     if problems.is_empty() {
         return expelled;
@@ -327,7 +331,7 @@ async fn expel(
 }
 
 /// Prints the manual steps that remain after a node was expelled.
-fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
+fn print_expel_advice(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
@@ -344,7 +348,7 @@ fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
 /// Every step can be repeated, and runs even if an unrelated one has failed. Returns the outcome of each.
 async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result<(), Failure>> {
     let done = "revoked all sessions, and replaced the wrapping keys";
-    let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
+    let ended = apply_change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
     let mut steps = Vec::new();
     match ended.and_then(|reply| Ok(reply.decode::<RevokedSessions>()?)) {
         Ok(RevokedSessions { administrators }) => {
@@ -363,19 +367,19 @@ async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result
 
 /// The password is replaced first, so that an interruption never leaves the old one without its second factor.
 async fn reset_administrator(node: &RemoteNode, name: &str) -> Result<(), Failure> {
-    let user = format!("/api/admin/users/{}", segment(name));
+    let user = format!("/api/admin/users/{}", path_segment(name));
     let mut password = Zeroizing::default();
     for chars in PASSWORD_CHARS {
         password = password::generate(chars);
         let update = UserBody { password: Some(password.clone()), ..UserBody::default() };
-        match node.ask(("PATCH", &user), Some(&json!(update))).await {
+        match node.call(("PATCH", &user), Some(&json!(update))).await {
             Ok(_) => break,
             Err(Failure::Rejected(error))
                 if chars < MAX_REQUIRED_CHARS && invalid_field(&error) == Some("password") => {}
             Err(failure) => return Err(failure),
         }
     }
-    node.ask(("DELETE", &format!("{user}/factors")), None).await?;
+    node.call(("DELETE", &format!("{user}/factors")), None).await?;
     let password = password.as_str();
     match node.json {
         true => show::json(&json!({ "administrator": name, "password": password })),
@@ -402,7 +406,7 @@ fn advise_after_compromise(node: &RemoteNode, out: &[String]) -> Result<(), Fail
 /// so that the output that scripts parse keeps its form.
 async fn list_secrets(node: &RemoteNode) -> Result<(), Failure> {
     // A node of an older release has no such route.
-    let reply = node.ask(("GET", "/api/admin/settings"), None).await.ok();
+    let reply = node.call(("GET", "/api/admin/settings"), None).await.ok();
     let list: Option<SettingsList> = reply.and_then(|reply| reply.decode_or_warn());
     let secrets: Vec<String> =
         list.iter().flat_map(|list| &list.cluster_secrets).map(|name| show::printable(name)).collect();
@@ -421,7 +425,7 @@ async fn list_secrets(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 /// Describes a member by more than its name, which the member chose itself.
-fn describe(member: &Member) -> String {
+fn describe_member(member: &Member) -> String {
     let Member { name, node_id, address, brought_in_by, .. } = member;
     let by: Vec<&str> = brought_in_by.iter().map(String::as_str).collect();
     format!("{name} ({node_id}, at {}, admitted by {})", address.as_deref().unwrap_or("?"), by.join(" and "))
@@ -434,9 +438,11 @@ async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs
     // The last request is full, so that an interruption does not separate the removals at the end.
     let (first, last) = signed.split_at(signed.len().saturating_sub(BATCH_SIZE));
     for batch in first.chunks(BATCH_SIZE) {
-        node.ask(("POST", path), Some(&json!(Statements { statements: batch.to_vec() }))).await?;
+        node.call(("POST", path), Some(&json!(Statements { statements: batch.to_vec() }))).await?;
     }
-    change(node, ("POST", path), Some(&json!(Statements { statements: last.to_vec() })), wait, done).await.map(drop)
+    apply_change(node, ("POST", path), Some(&json!(Statements { statements: last.to_vec() })), wait, done)
+        .await
+        .map(drop)
 }
 
 impl Membership {
@@ -464,7 +470,7 @@ impl Membership {
 
     /// Asks the operator for the cluster key.
     fn prompt_key(&self) -> Result<Arc<dyn SigningKey>, Failure> {
-        let typed = ask_password("Cluster key")?;
+        let typed = prompt_for_password("Cluster key")?;
         let scalar = URL_SAFE_NO_PAD.decode(typed.trim()).ok().map(Zeroizing::new);
         let scalar = scalar.and_then(|bytes| <[u8; 32]>::try_from(bytes.as_slice()).ok().map(Zeroizing::new));
         let key = scalar.and_then(|scalar| crypto::production().ecdsa.signing_key(&scalar));
@@ -480,18 +486,18 @@ impl Membership {
     }
 
     fn find(&self, name: &str) -> Result<&Member, Failure> {
-        find(&self.members, name)
+        find_member(&self.members, name)
     }
 
     /// The node to expel: a member, or a node that left by itself. A node that was expelled before can only be reported as compromised.
     fn find_leaving(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
         let is_match = |member: &Member| member.node_id == name || member.name == name;
         if self.members.iter().any(is_match) {
-            return find(&self.members, name);
+            return find_member(&self.members, name);
         }
         match self.expelled.iter().any(is_match) && !self.left.iter().any(is_match) {
-            false => find(&self.left, name),
-            true if compromised => find(&self.expelled, name),
+            false => find_member(&self.left, name),
+            true if compromised => find_member(&self.expelled, name),
             true => {
                 let remedy = "if it was compromised, pass --compromised";
                 Err(Failure::Failed(format!("{name} has already been expelled: {remedy}")))
@@ -501,7 +507,7 @@ impl Membership {
 }
 
 /// A node in a list, by its id or its name. Names are the nodes' own choice, so an id comes first.
-fn find<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
+fn find_member<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
     let by_id: Vec<&Member> = list.iter().filter(|member| member.node_id == name).collect();
     let by_name: Vec<&Member> = list.iter().filter(|member| member.name == name).collect();
     match (by_id.as_slice(), by_name.as_slice()) {
@@ -510,7 +516,7 @@ fn find<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure> {
             Err(Failure::Failed(format!("no current or former member is named {name:?}: see `symbolon node list`")))
         }
         (_, several) => {
-            let several: Vec<String> = several.iter().map(|member| describe(member)).collect();
+            let several: Vec<String> = several.iter().map(|member| describe_member(member)).collect();
             Err(Failure::Failed(format!(
                 "several members are named {name:?}, so use the node ID instead: {}",
                 several.join(", ")

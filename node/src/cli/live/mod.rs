@@ -55,7 +55,7 @@ pub(super) use collections::commands as plain_commands;
 pub(super) use connection::GlobalArgs;
 
 use super::reply::Reply;
-use super::{Failure, variable};
+use super::{Failure, env_var};
 use connection::{RemoteNode, TOKEN_VARIABLE};
 use show::TableColumn;
 
@@ -182,11 +182,11 @@ impl WaitArgs {
 }
 
 /// The commands that accept field arguments, each with its fields.
-pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'static str, fields::Fields)> {
+pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'static str, fields::FieldSchema)> {
     let of_clients = [("app", "set"), ("client", "add"), ("client", "set")];
-    let of_clients = of_clients.map(|(noun, verb)| (noun, verb, clients::known_fields()));
-    let of_users = ["add", "invite", "set"].map(|verb| ("user", verb, users::known_fields()));
-    let of_groups = ["add", "set"].map(|verb| ("group", verb, groups::known_fields()));
+    let of_clients = of_clients.map(|(noun, action)| (noun, action, clients::known_fields()));
+    let of_users = ["add", "invite", "set"].map(|action| ("user", action, users::known_fields()));
+    let of_groups = ["add", "set"].map(|action| ("group", action, groups::known_fields()));
     of_clients.into_iter().chain(of_users).chain(of_groups)
 }
 
@@ -197,7 +197,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
     {
         return outcome;
     }
-    if matches!(command, LiveCommand::Login(_) | LiveCommand::Logout) && variable(TOKEN_VARIABLE).is_some() {
+    if matches!(command, LiveCommand::Login(_) | LiveCommand::Logout) && env_var(TOKEN_VARIABLE).is_some() {
         let message = "is set, so commands use the API token instead of a session: unset it to sign in or out";
         return Err(Failure::Usage(format!("{TOKEN_VARIABLE} {message}")));
     }
@@ -214,12 +214,12 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         return recipe.run(globals);
     }
     if let LiveCommand::Settings(cluster_settings::SettingsCommand::Presets) = command {
-        return cluster_settings::presets(globals.json);
+        return cluster_settings::print_presets(globals.json);
     }
     if let LiveCommand::Status(status) = &command
         && status.check
     {
-        return in_runtime(status.check(globals));
+        return in_runtime(status.check_readiness(globals));
     }
     with_node(globals, async |node| match command {
         LiveCommand::Login(_) | LiveCommand::Check(_) | LiveCommand::Recipe(_) => Ok(()),
@@ -252,44 +252,47 @@ pub(super) fn run_members(command: members::NodeCommand, globals: &GlobalArgs) -
 }
 
 /// Runs a command of a plain collection, if these arguments name such a command.
-pub(super) fn run_plain(matches: &ArgMatches, globals: &GlobalArgs) -> Option<Result<(), Failure>> {
+pub(super) fn run_collection_command(matches: &ArgMatches, globals: &GlobalArgs) -> Option<Result<(), Failure>> {
     let command = collections::from_matches(matches)?;
     Some(with_node(globals, async |node| command.run(node).await))
 }
 
-fn with_node(globals: &GlobalArgs, act: impl AsyncFnOnce(&RemoteNode) -> Result<(), Failure>) -> Result<(), Failure> {
-    in_runtime(async { act(&globals.node()?).await })
+fn with_node(
+    globals: &GlobalArgs,
+    task: impl AsyncFnOnce(&RemoteNode) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    in_runtime(async { task(&globals.target_node()?).await })
 }
 
-fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+fn in_runtime(task: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|problem| Failure::Failed(problem.to_string()))?;
-    runtime.block_on(act)
+    runtime.block_on(task)
 }
 
 const UNCHANGED: &str = "nothing changed: the stored values already match";
 
 /// Requests a change, then prints the result and the peers to which it has replicated.
-async fn change(
+async fn apply_change(
     node: &RemoteNode,
     endpoint: (&str, &str),
     body: Option<&Value>,
     wait: &WaitArgs,
     done: &str,
 ) -> Result<Reply, Failure> {
-    let applied = submit(node, endpoint, body, wait).await?;
+    let applied = submit_change(node, endpoint, body, wait).await?;
     applied.report(node, done, UNCHANGED).await
 }
 
-/// Like [`change`], for a request without a body, with its own sentence for the case that nothing had to change.
-async fn change_or(
+/// Like [`apply_change`], for a request without a body, with its own sentence for the case that nothing had to change.
+async fn apply_change_or(
     node: &RemoteNode,
     endpoint: (&str, &str),
     wait: &WaitArgs,
     done: &str,
     unchanged: &str,
 ) -> Result<(), Failure> {
-    let applied = submit(node, endpoint, None, wait).await?;
+    let applied = submit_change(node, endpoint, None, wait).await?;
     applied.report(node, done, &format!("nothing changed: {unchanged}")).await.map(drop)
 }
 
@@ -323,14 +326,14 @@ impl AppliedChange {
 }
 
 /// Requests a change without printing anything.
-async fn submit(
+async fn submit_change(
     node: &RemoteNode,
     (method, path): (&str, &str),
     body: Option<&Value>,
     wait: &WaitArgs,
 ) -> Result<AppliedChange, Failure> {
     let path = format!("{path}{}", wait.query()?);
-    read_receipt(node.ask((method, &path), body).await?, wait)
+    read_receipt(node.call((method, &path), body).await?, wait)
 }
 
 /// Reads the receipt in the response to a change.
@@ -370,7 +373,7 @@ async fn replication_note(node: &RemoteNode, receipt: &Receipt) -> String {
     let acks = receipt.held_by.len();
     match receipt.peers {
         0 => "; this node has no peers".to_owned(),
-        peers => format!("; replicated to {acks} of {peers} peers{}", node.names(&receipt.held_by).await),
+        peers => format!("; replicated to {acks} of {peers} peers{}", node.format_node_names(&receipt.held_by).await),
     }
 }
 
@@ -394,7 +397,7 @@ where
     loop {
         let after = all.last().map_or("", |(last, _)| last.id()).to_owned();
         let query = query_string(&Pagination { after, limit: Some(PAGE_SIZE) });
-        let page = node.ask(("GET", &format!("{path}?{query}")), None).await?.items(name)?;
+        let page = node.call(("GET", &format!("{path}?{query}")), None).await?.decode_items(name)?;
         let is_last = page.len() < PAGE_SIZE;
         all.extend(page);
         if is_last {
@@ -427,7 +430,7 @@ fn show_list<T>(node: &RemoteNode, entries: Vec<(T, Value)>, columns: &[TableCol
 
 /// Prints one object with all its fields, after checking that it decodes as `T`.
 async fn show_one<T: DeserializeOwned>(node: &RemoteNode, path: &str) -> Result<(), Failure> {
-    let reply = node.ask(("GET", path), None).await?;
+    let reply = node.call(("GET", path), None).await?;
     reply.decode::<T>()?;
     if node.json { show::json(&reply.json) } else { show::fields(&reply.json) }
 }

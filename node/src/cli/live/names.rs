@@ -1,18 +1,18 @@
-//! What `symbolon user` and `symbolon group` share about renames. Responses name users and groups by their original
-//! names, and add the current ones in further fields.
+//! Rename support for `symbolon user` and `symbolon group`. Responses identify users and groups by their original
+//! names, and have the current names in separate fields.
 
 use serde_json::{Value, json};
 use symbolon_api::groups::GroupResponse;
 use symbolon_api::names::{NameConflict, NewName};
 use symbolon_core::state::name::normalize_name;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{TableColumn, printable};
-use super::{WaitArgs, change, fetch_all};
+use super::{WaitArgs, apply_change, fetch_all};
 use crate::cli::Failure;
 
 /// The fields with original names, each with the field that has the current ones after a rename.
-const CURRENT: [(&str, &str); 3] =
+const CURRENT_NAME_FIELDS: [(&str, &str); 3] =
     [("username", "current_username"), ("groups", "current_groups"), ("name", "current_name")];
 /// The fields whose values are lists of groups.
 const GROUP_LISTS: [&str; 3] = ["groups", "for", "token_groups"];
@@ -26,7 +26,7 @@ pub(super) async fn rename(
     wait: &WaitArgs,
 ) -> Result<(), Failure> {
     let done = format!("renamed {what} to {name}");
-    change(node, ("PUT", &format!("{path}/name")), Some(&json!(NewName { name })), wait, &done).await.map(drop)
+    apply_change(node, ("PUT", &format!("{path}/name")), Some(&json!(NewName { name })), wait, &done).await.map(drop)
 }
 
 /// Prints users or groups. A table shows their current names.
@@ -36,7 +36,7 @@ pub(super) fn show_list<T>(
     columns: &[TableColumn],
 ) -> Result<(), Failure> {
     for (_, entry) in entries.iter_mut().filter(|_| !node.json) {
-        for (original, current) in CURRENT {
+        for (original, current) in CURRENT_NAME_FIELDS {
             if let Some(current) = entry.get(current).cloned() {
                 entry[original] = current;
             }
@@ -47,7 +47,7 @@ pub(super) fn show_list<T>(
 
 /// The original name of a group, if it exists.
 async fn group_key(node: &RemoteNode, typed: &str) -> Result<Option<String>, Failure> {
-    let answer = node.response(("GET", &format!("/api/admin/groups/{}", segment(typed))), None).await?;
+    let answer = node.raw_response(("GET", &format!("/api/admin/groups/{}", path_segment(typed))), None).await?;
     Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).map(str::to_owned))
 }
 

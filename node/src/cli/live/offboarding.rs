@@ -1,13 +1,13 @@
-//! `symbolon user offboard`.
+//! `symbolon user offboard`: ends a user's access, now or at a scheduled time.
 
 use serde_json::{Value, json};
 use symbolon_api::offboarding::{OffboardingApp, OffboardingRequest, OffboardingStatus};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change, change_or, time_args};
+use super::{WaitArgs, apply_change, apply_change_or, time_args};
 use crate::cli::Failure;
 
 #[derive(clap::Args)]
@@ -31,32 +31,32 @@ pub(in crate::cli) struct OffboardArgs {
 impl OffboardArgs {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let OffboardArgs { name, at, cancel, status, wait } = self;
-        let user = format!("/api/admin/users/{}", segment(&name));
+        let user = format!("/api/admin/users/{}", path_segment(&name));
         let path = format!("{user}/offboarding");
         // Both an unknown user and an older node cause a 404.
-        node.ask(("GET", &user), None).await?;
-        let current = node.ask_new_route(("GET", &path), None).await?;
+        node.call(("GET", &user), None).await?;
+        let current = node.call_new_route(("GET", &path), None).await?;
         if status {
-            return if node.json { show::json(&current.json) } else { print(&current.decode()?) };
+            return if node.json { show::json(&current.json) } else { print_status(&current.decode()?) };
         }
         if cancel {
             let done = format!("canceled the offboarding of {name}");
-            return change_or(node, ("DELETE", &path), &wait, &done, "no offboarding is scheduled").await;
+            return apply_change_or(node, ("DELETE", &path), &wait, &done, "no offboarding is scheduled").await;
         }
         let done = match at {
             Some(at) => format!("scheduled the offboarding of {name} for {}", date_time(Wall::from_seconds(at))),
             None => format!("offboarded user {name}"),
         };
-        change(node, ("PUT", &path), Some(&json!(OffboardingRequest { at })), &wait, &done).await?;
+        apply_change(node, ("PUT", &path), Some(&json!(OffboardingRequest { at })), &wait, &done).await?;
         if at.is_some() || node.json {
             return Ok(());
         }
         // Callers who offboard themselves can no longer read the result.
-        node.get::<OffboardingStatus>(&path).await.map_or(Ok(()), |status| print(&status))
+        node.get::<OffboardingStatus>(&path).await.map_or(Ok(()), |status| print_status(&status))
     }
 }
 
-fn print(status: &OffboardingStatus) -> Result<(), Failure> {
+fn print_status(status: &OffboardingStatus) -> Result<(), Failure> {
     let event = |at: u64, by: &str| format!("{} by {}", date_time(Wall::from_seconds(at)), show::printable(by));
     match &status.scheduled {
         Some(pending) => show::line(&format!("Offboarding is scheduled for {}.", event(pending.at, &pending.by)))?,

@@ -6,18 +6,18 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 use symbolon_api::clients::{AppConnection, ClientSecret};
 use symbolon_core::apps::saml::{attribute_warnings, derived_attributes};
-use symbolon_core::state::text::is_on_this_machine;
+use symbolon_core::state::text::is_loopback_or_private_scheme;
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_server::config::{self, ProxySettings};
 use symbolon_server::net::fetch::Fetcher;
-use symbolon_server::recipes::Values;
-use symbolon_server::recipes::connect::slug;
-use symbolon_server::recipes::protocols::{self, AppRequest, Connection, METADATA_FIELD, NewApp, ProtocolSetup};
+use symbolon_server::recipes::RecipeValues;
+use symbolon_server::recipes::connect::slugify;
+use symbolon_server::recipes::protocols::{self, AppRequest, ConnectedApp, METADATA_FIELD, NewApp, ProtocolSetup};
 use symbolon_server::saml::REQUESTED_FIELDS;
 
-use super::apps::{AddAppArgs, NO_RECIPE, access_note, register};
-use super::connection::{GlobalArgs, RemoteNode, segment};
-use super::fields::FOR;
+use super::apps::{AddAppArgs, NO_RECIPE, access_note, register_client};
+use super::connection::{GlobalArgs, RemoteNode, path_segment};
+use super::fields::ACCESS_FIELD;
 use super::recipes::private_ca;
 use super::settings::{as_json, print_filled};
 use super::show;
@@ -35,34 +35,34 @@ pub(super) struct AddArguments {
 }
 
 /// Registers an app, and prints its settings.
-pub(super) async fn add(
+pub(super) async fn register_app(
     (node, reach): (&RemoteNode, &GlobalArgs),
     command: &AddAppArgs,
     protocol: AppProtocol,
     arguments: AddArguments,
 ) -> Result<(), Failure> {
     let AddArguments { recipe: named, addresses, mut fields } = arguments;
-    let name = slug(&command.name);
+    let name = slugify(&command.name);
     let recipe = protocols::find_recipe(Some(protocol), named.as_deref().unwrap_or(&name)).map(|(_, recipe)| recipe);
     if let Some(named) = named.filter(|named| recipe.is_none() && named != NO_RECIPE) {
         let protocol = protocol.name();
         return Err(Failure::Usage(format!("no {protocol} recipe is named {named:?}: see `symbolon recipe list`")));
     }
     if let Some(format) = &command.way {
-        protocols::format_named(setup(protocol)?, format).map_err(Failure::Usage)?;
+        protocols::format_named(protocol_setup(protocol)?, format).map_err(Failure::Usage)?;
     }
     // Other URLs may contain commas, but an origin cannot.
     let is_separator = |char: char| char == ',' && protocol == AppProtocol::ForwardAuth;
     let addresses = addresses.iter().flat_map(|list| list.split(is_separator)).filter(|one| !one.is_empty());
-    let addresses = addresses.map(protocols::address).collect::<Result<_, _>>();
+    let addresses = addresses.map(protocols::normalize_address).collect::<Result<_, _>>();
     let addresses = addresses.map_err(Failure::Usage)?;
     import_metadata(node, &mut fields, &Value::Null).await?;
     let id = fields.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
     let title = recipe.as_ref().filter(|recipe| recipe.name == name).map_or(&*command.name, |recipe| recipe.title);
-    let (id, names_rule) = (id.unwrap_or(name), fields.contains_key(FOR));
+    let (id, names_rule) = (id.unwrap_or(name), fields.contains_key(ACCESS_FIELD));
     let app = NewApp { id: &id, recipe: recipe.map(|recipe| recipe.name), addresses, fields };
     let profile = AppRequest { protocol, title, app }.profile().map_err(Failure::Usage)?;
-    let (client, applied) = register(node, &id, profile, &command.wait).await?;
+    let (client, applied) = register_client(node, &id, profile, &command.wait).await?;
     let ClientSecret { client_secret, .. } = applied.reply.decode()?;
     let secret = client_secret.as_deref().map(String::as_str);
     let app = RegisteredApp { id: &id, protocol, response: &applied.reply.json, secret };
@@ -104,11 +104,11 @@ impl RegisteredApp<'_> {
         reach: &GlobalArgs,
         format: Option<&str>,
     ) -> Result<Vec<String>, Failure> {
-        let (setup, client) = (setup(self.protocol)?, self.client()?);
-        let path = format!("/api/admin/clients/{}/connection", segment(self.id));
+        let (setup, client) = (protocol_setup(self.protocol)?, self.client()?);
+        let path = format!("/api/admin/clients/{}/connection", path_segment(self.id));
         let mut cluster: AppConnection = node.get(&path).await?;
         cluster.ca = cluster.ca.or_else(|| private_ca(reach).map(|(_, pem)| pem));
-        let connection = Connection::new((self.id, &client), &cluster, self.secret);
+        let connection = ConnectedApp::new((self.id, &client), &cluster, self.secret);
         let format = match format {
             Some(name) => protocols::format_named(setup, name).map_err(Failure::Usage)?,
             None => connection.default_format(setup),
@@ -116,7 +116,7 @@ impl RegisteredApp<'_> {
         let settings = setup.settings(&connection, format).map_err(Failure::Failed)?;
         let mut notes = setup.notes(&connection, format);
         let formats: Vec<&str> = setup.formats().iter().map(|format| format.name).collect();
-        let mut values = Values::from([("id".to_owned(), self.id.to_owned())]);
+        let mut values = RecipeValues::from([("id".to_owned(), self.id.to_owned())]);
         values.extend(self.secret.map(|secret| ("secret".to_owned(), secret.to_owned())));
         if node.json {
             let mut output = as_json(&values, client.launch_url(self.id, connection.issuer).as_deref(), &settings);
@@ -147,8 +147,8 @@ impl RegisteredApp<'_> {
     }
 }
 
-fn setup(protocol: AppProtocol) -> Result<&'static dyn ProtocolSetup, Failure> {
-    protocols::setup(protocol).ok_or_else(|| Failure::Failed("this app uses OpenID Connect".to_owned()))
+fn protocol_setup(protocol: AppProtocol) -> Result<&'static dyn ProtocolSetup, Failure> {
+    protocols::setup_for(protocol).ok_or_else(|| Failure::Failed("this app uses OpenID Connect".to_owned()))
 }
 
 /// Replaces the field `saml_metadata`, a file or URL, with the fields that the document describes. `stored` is the
@@ -164,7 +164,7 @@ pub(super) async fn import_metadata(
     let document = match scheme.as_deref() {
         _ if source.is_empty() => Err("specify a file or an https URL".to_owned()),
         Some("https") => download(source).await,
-        Some("http") if is_on_this_machine(source) => download(source).await,
+        Some("http") if is_loopback_or_private_scheme(source) => download(source).await,
         // The document decides where assertions are sent, so it must not be open to tampering.
         Some(_) => Err("the URL must use https; otherwise, download the file and pass its path".to_owned()),
         None => read(source.as_ref()),

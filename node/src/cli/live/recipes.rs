@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use super::connection::GlobalArgs;
 use super::saved_session::SavedSession;
 use super::show::{self, column, field};
-use crate::cli::{Failure, settings};
+use crate::cli::{Failure, load_settings};
 use symbolon_core::state::AppProtocol;
 use symbolon_server::config::Settings;
 use symbolon_server::pki::certificate::CertificateFiles;
-use symbolon_server::recipes::{self, Addresses, Recipe, nearest, protocols, read, values};
+use symbolon_server::recipes::{self, AddressCount, Recipe, protocols, read, suggest_name, values};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum RecipeCommand {
@@ -41,7 +41,7 @@ impl RecipeCommand {
             RecipeCommand::List => {
                 let row = |(name, recipe): (&str, Recipe)| json!({ "app": name, "protocol": AppProtocol::OpenId.name(), "about": recipe.about, "tried": recipe.tried });
                 let others = protocols::all_recipes().map(|(protocol, recipe)| {
-                    let tried = protocols::setup(protocol).map_or("", |setup| setup.tested_with(recipe.name));
+                    let tried = protocols::setup_for(protocol).map_or("", |setup| setup.tested_with(recipe.name));
                     json!({ "app": recipe.name, "protocol": protocol.name(), "about": recipe.about, "tried": tried })
                 });
                 let rows: Vec<Value> = recipes::all().map(row).chain(others).collect();
@@ -55,7 +55,7 @@ impl RecipeCommand {
             }
             RecipeCommand::Show { name } => {
                 let unknown = || {
-                    let hint = nearest(name).map(|known| format!("; did you mean {known}?"));
+                    let hint = suggest_name(name).map(|known| format!("; did you mean {known}?"));
                     Failure::Failed(format!("recipe {name:?} not found{}", hint.unwrap_or_default()))
                 };
                 let details = load_recipe(name)?.map(|recipe| describe_recipe(name, &recipe));
@@ -66,16 +66,16 @@ impl RecipeCommand {
                 load_recipe(&file.to_string_lossy())?;
                 show::line(&format!("{}: no problems", file.display()))
             }
-            RecipeCommand::Docs => show::line(recipes::docs::markdown().trim_end()),
+            RecipeCommand::Docs => show::line(recipes::docs::render_markdown().trim_end()),
         }
     }
 }
 
 fn describe_recipe(name: &str, recipe: &Recipe) -> Value {
     let address = match recipe.addresses {
-        Addresses::None => "",
-        Addresses::One => " https://ADDRESS",
-        Addresses::Several => " https://ADDRESS https://ANOTHER",
+        AddressCount::None => "",
+        AddressCount::One => " https://ADDRESS",
+        AddressCount::Several => " https://ADDRESS https://ANOTHER",
     };
     let roles = recipe.role.iter().map(|role| format!("{}={} ({})", role.name, role.group, role.about));
     let parameters = recipe.ask.iter().map(|(name, ask)| {
@@ -88,7 +88,7 @@ fn describe_recipe(name: &str, recipe: &Recipe) -> Value {
         "about": recipe.about,
         "command": format!("symbolon app add {name}{address}{}", recipe.required()),
         "choices": roles.chain(parameters).collect::<Vec<_>>(),
-        "settings_as": recipe.ways(),
+        "settings_as": recipe.config_methods(),
         "tried": tried,
         "guide": recipe.guide,
         "guide_read": recipe.read.to_string(),
@@ -117,7 +117,7 @@ fn describe_protocol_recipe(name: &str) -> Option<Value> {
         "about": recipe.about,
         "protocol": protocol.name(),
         "command": format!("symbolon app add {name}{address}"),
-        "settings_as": Vec::from_iter(protocols::setup(protocol)?.formats().iter().map(|format| format.name)),
+        "settings_as": Vec::from_iter(protocols::setup_for(protocol)?.formats().iter().map(|format| format.name)),
     }))
 }
 
@@ -126,7 +126,7 @@ pub(super) fn load_recipe(name: &str) -> Result<Option<Recipe>, Failure> {
     if !name.contains('/') && !name.ends_with(".toml") {
         return Ok(recipes::find(name));
     }
-    let text = symbolon_server::config::text(name.as_ref())
+    let text = symbolon_server::config::read_text(name.as_ref())
         .map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
     let invalid = |errors: Vec<recipes::RecipeError>| {
         let lines: Vec<String> = errors.iter().map(|error| format!("{name}:{error}")).collect();
@@ -139,7 +139,7 @@ pub(super) fn load_recipe(name: &str) -> Result<Option<Recipe>, Failure> {
 /// given to `login --ca`.
 pub(super) fn private_ca(globals: &GlobalArgs) -> Option<(PathBuf, String)> {
     let path = match globals.url.is_empty() {
-        true => local_ca_path(&settings(&globals.config_path().ok()?).ok()?)?,
+        true => local_ca_path(&load_settings(&globals.config_path().ok()?).ok()?)?,
         false => SavedSession::read(&globals.url).ok()?.ca?,
     };
     let text = values::read_private_ca(&path)?;
@@ -149,13 +149,13 @@ pub(super) fn private_ca(globals: &GlobalArgs) -> Option<(PathBuf, String)> {
 /// The path of the CA certificate that `init` stores next to the node's certificate, if apps need it. They do not if
 /// the operator installed another certificate, the node uses ACME, or a proxy terminates TLS.
 fn local_ca_path(settings: &Settings) -> Option<PathBuf> {
-    CertificateFiles::of(settings)
+    CertificateFiles::from_settings(settings)
         .filter(|_| settings.callers.proxies.is_empty() && !settings.has_acme_issuer())?
         .ca_path()
 }
 
 /// The display name of this server (`pages.name`), if the operator chose one.
 pub(super) fn site_name(globals: &GlobalArgs) -> Option<String> {
-    let settings = globals.url.is_empty().then(|| settings(&globals.config_path().ok()?).ok())??;
+    let settings = globals.url.is_empty().then(|| load_settings(&globals.config_path().ok()?).ok())??;
     Some(settings.pages_name).filter(|name| !name.is_empty())
 }

@@ -1,17 +1,18 @@
-//! `symbolon node accept-database` and `symbolon node resume`: make a node serve whose peers do not return.
+//! `symbolon node accept-database` and `symbolon node resume`: let a node serve requests again when the peers that it
+//! waits for will not return.
 
 use serde_json::json;
 use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 
 use super::connection::RemoteNode;
-use super::{WaitArgs, change, show};
+use super::{WaitArgs, apply_change, show};
 use crate::cli::Failure;
 
 /// Accepts the database, and prints what the operator must review.
 pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Result<(), Failure> {
     let done = "accepted the database, and revoked all sessions, grants, links, invitations and keys";
     let review: DatabaseReview =
-        change(node, ("POST", "/api/admin/database/accept"), None, wait, done).await?.decode()?;
+        apply_change(node, ("POST", "/api/admin/database/accept"), None, wait, done).await?.decode()?;
     if node.json {
         return Ok(());
     }
@@ -32,7 +33,7 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
 /// Ends the wait for unreachable peers.
 pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<(), Failure> {
     let request = ResumeRequest { peer };
-    node.ask_new_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
+    node.call_new_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
     match request.peer {
         peer if node.json => show::json(&json!({ "resumed": true, "peer": peer })),
         Some(peer) => show::line(&format!("The node will serve requests once it has synchronized with {peer}.")),

@@ -8,9 +8,9 @@ use symbolon_api::saml::SamlCertificateInfo;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change_or, clients, fetch_all_at, submit};
+use super::{WaitArgs, apply_change_or, clients, fetch_all_at, submit_change};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/saml-certificates";
@@ -27,27 +27,27 @@ pub(in crate::cli) enum SamlCommand {
     /// Create a certificate. New apps use it, and existing apps keep theirs.
     Create(WaitArgs),
     /// Add a second certificate to an app's metadata, so that the app can trust it in advance.
-    Publish(Step),
+    Publish(RolloverArgs),
     /// Sign an app's responses with a certificate. The previous one stays in the app's metadata.
-    Activate(Step),
+    Activate(RolloverArgs),
     /// Remove the second certificate from an app's metadata.
-    Unpublish(Step),
+    Unpublish(RolloverArgs),
     /// Delete a certificate that no app uses.
-    Delete(Target),
+    Delete(CertificateArgs),
     /// Mark a certificate as compromised, so that no further app can use it. This is permanent.
-    MarkCompromised(Target),
+    MarkCompromised(CertificateArgs),
 }
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Step {
+pub(in crate::cli) struct RolloverArgs {
     /// The app's client ID or name.
     app: String,
     #[command(flatten)]
-    target: Target,
+    target: CertificateArgs,
 }
 
 #[derive(clap::Args)]
-pub(in crate::cli) struct Target {
+pub(in crate::cli) struct CertificateArgs {
     /// The certificate's ID.
     certificate: String,
     #[command(flatten)]
@@ -59,7 +59,7 @@ impl SamlCommand {
         match self {
             SamlCommand::List => list(node).await,
             SamlCommand::Show { certificate } => {
-                let found = certificates(node).await?.into_iter().find(|(info, _)| info.id == certificate);
+                let found = fetch_certificates(node).await?.into_iter().find(|(info, _)| info.id == certificate);
                 let unknown = format!("SAML certificate {certificate:?} not found: see `symbolon saml list`");
                 let (info, json) = found.ok_or(Failure::Failed(unknown))?;
                 match node.json {
@@ -68,7 +68,7 @@ impl SamlCommand {
                 }
             }
             SamlCommand::Create(wait) => {
-                let applied = submit(node, ("POST", PATH), None, &wait).await?;
+                let applied = submit_change(node, ("POST", PATH), None, &wait).await?;
                 let info: SamlCertificateInfo = applied.reply.decode()?;
                 let done = format!("created SAML certificate {}", show::printable(&info.id));
                 applied.report(node, &done, "").await.map(drop)
@@ -76,41 +76,43 @@ impl SamlCommand {
             SamlCommand::Publish(step) => step.run(node, ("PUT", ""), "published").await,
             SamlCommand::Activate(step) => step.run(node, ("POST", "/activate"), "activated").await,
             SamlCommand::Unpublish(step) => step.run(node, ("DELETE", ""), "unpublished").await,
-            SamlCommand::Delete(Target { certificate, wait }) => {
-                let (path, done) = (path_of(&certificate), format!("deleted SAML certificate {certificate}"));
-                change_or(node, ("DELETE", &path), &wait, &done, "it is already deleted").await
+            SamlCommand::Delete(CertificateArgs { certificate, wait }) => {
+                let (path, done) =
+                    (certificate_path(&certificate), format!("deleted SAML certificate {certificate}"));
+                apply_change_or(node, ("DELETE", &path), &wait, &done, "it is already deleted").await
             }
-            SamlCommand::MarkCompromised(Target { certificate, wait }) => {
-                let path = format!("{}/compromised", path_of(&certificate));
+            SamlCommand::MarkCompromised(CertificateArgs { certificate, wait }) => {
+                let path = format!("{}/compromised", certificate_path(&certificate));
                 let done = format!("marked SAML certificate {certificate} as compromised");
-                change_or(node, ("PUT", &path), &wait, &done, "it is already marked as compromised").await
+                apply_change_or(node, ("PUT", &path), &wait, &done, "it is already marked as compromised").await
             }
         }
     }
 }
 
-impl Step {
+impl RolloverArgs {
     async fn run(self, node: &RemoteNode, (method, suffix): (&str, &str), verb: &str) -> Result<(), Failure> {
-        let (app, Target { certificate, wait }) = (clients::resolve_id(node, &self.app).await?, self.target);
-        let path = format!("/api/admin/clients/{}/certificates/{}{suffix}", segment(&app), segment(&certificate));
+        let (app, CertificateArgs { certificate, wait }) = (clients::resolve_id(node, &self.app).await?, self.target);
+        let path =
+            format!("/api/admin/clients/{}/certificates/{}{suffix}", path_segment(&app), path_segment(&certificate));
         let (done, unchanged) =
             (format!("{verb} {certificate} for {app}"), format!("it is already {verb} for {app}"));
-        change_or(node, (method, &path), &wait, &done, &unchanged).await
+        apply_change_or(node, (method, &path), &wait, &done, &unchanged).await
     }
 }
 
-fn path_of(certificate: &str) -> String {
-    format!("{PATH}/{}", segment(certificate))
+fn certificate_path(certificate: &str) -> String {
+    format!("{PATH}/{}", path_segment(certificate))
 }
 
-async fn certificates(node: &RemoteNode) -> Result<Vec<(SamlCertificateInfo, Value)>, Failure> {
+async fn fetch_certificates(node: &RemoteNode) -> Result<Vec<(SamlCertificateInfo, Value)>, Failure> {
     let mut all = fetch_all_at::<SamlCertificateInfo>(node, PATH, "certificates").await?;
     all.sort_by_key(|(info, _)| info.created);
     Ok(all)
 }
 
 async fn list(node: &RemoteNode) -> Result<(), Failure> {
-    let all = certificates(node).await?;
+    let all = fetch_certificates(node).await?;
     if node.json {
         return show::json(&all.into_iter().map(|(_, json)| json).collect());
     }
@@ -127,12 +129,18 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 /// With `--json` the list goes to standard error, so that the output that scripts parse keeps its form.
 pub(super) async fn report_compromise(node: &RemoteNode) -> Result<(), Failure> {
     // A node of an older release has no such route.
-    if node.response(("GET", PATH), None).await?.status == 404 {
+    if node.raw_response(("GET", PATH), None).await?.status == 404 {
         return Ok(());
     }
     let mut apps = BTreeSet::new();
-    for (info, _) in certificates(node).await? {
-        submit(node, ("PUT", &format!("{}/compromised", path_of(&info.id))), None, &WaitArgs::default()).await?;
+    for (info, _) in fetch_certificates(node).await? {
+        submit_change(
+            node,
+            ("PUT", &format!("{}/compromised", certificate_path(&info.id))),
+            None,
+            &WaitArgs::default(),
+        )
+        .await?;
         apps.extend(info.signs_for.iter().chain(&info.published_for).map(|app| show::printable(app)));
     }
     if apps.is_empty() {

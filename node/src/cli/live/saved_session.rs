@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 use super::connection::{GlobalArgs, RemoteNode};
 use super::show;
 use crate::cli::reply::Reply;
-use crate::cli::{Failure, ask_password, variable};
+use crate::cli::{Failure, env_var, prompt_for_password};
 use symbolon_server::net::client::Client;
-use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, Restriction, restrict};
+use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, RestrictOutcome, restrict_permissions};
 
 /// Signs in.
 #[derive(clap::Args)]
@@ -43,19 +43,20 @@ impl LoginArgs {
         let ca = self.ca.as_deref().map(std::path::absolute).transpose();
         let ca = ca.map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
         let client = Client::new(ca.as_deref()).map_err(Failure::Usage)?;
-        client.check(&origin).map_err(Failure::Usage)?;
-        let password = ask_password(&format!("Password for {} at {origin}", self.user))?;
+        client.check_origin(&origin).map_err(Failure::Usage)?;
+        let password = prompt_for_password(&format!("Password for {} at {origin}", self.user))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|problem| Failure::Failed(problem.to_string()))?;
         let mut body = Credentials { username: self.user.clone(), password, code: None };
         let endpoint = ("POST", "/api/auth/login");
-        let log_in = |body: &Credentials| runtime.block_on(client.ask(&origin, endpoint, None, Some(&json!(body))));
+        let log_in =
+            |body: &Credentials| runtime.block_on(client.send_request(&origin, endpoint, None, Some(&json!(body))));
         let mut response = log_in(&body).map_err(Failure::Failed)?;
         if ErrorBody::deserialize(&response.body).is_ok_and(|body| body.error == "second_factor_required") {
-            body.code = Some(ask_password("Authenticator app code or recovery code")?);
+            body.code = Some(prompt_for_password("Authenticator app code or recovery code")?);
             response = log_in(&body).map_err(Failure::Failed)?;
         }
-        let response = response.success(&origin).map_err(Failure::Failed)?;
+        let response = response.require_success(&origin).map_err(Failure::Failed)?;
         let session: CurrentSession = Reply::new(&origin, endpoint, response.body).decode()?;
         if !session.admin && session.helper != Some(true) {
             return Err(Failure::Failed(format!(
@@ -78,7 +79,7 @@ impl LoginArgs {
 
 /// Ends the session, and deletes the saved copy.
 pub(super) async fn log_out(node: &RemoteNode) -> Result<(), Failure> {
-    node.ask(("POST", "/api/auth/logout"), None).await?;
+    node.call(("POST", "/api/auth/logout"), None).await?;
     let session_file = session_path()?;
     std::fs::remove_file(&session_file)
         .map_err(|problem| Failure::Failed(format!("{}: {problem}", session_file.display())))?;
@@ -93,7 +94,7 @@ impl SavedSession {
         let not_signed_in = || Failure::Failed(format!("sign in first: symbolon login --url {named}"));
         let session_file = session_path()?;
         for path in session_file.ancestors().take(2) {
-            if let Ok(Restriction::Tightened { from, to }) = restrict(path, GROUP_AND_OTHERS) {
+            if let Ok(RestrictOutcome::Tightened { from, to }) = restrict_permissions(path, GROUP_AND_OTHERS) {
                 eprintln!("symbolon: warning: changed the mode of {} from {from:03o} to {to:03o}", path.display());
             }
         }
@@ -122,8 +123,8 @@ impl SavedSession {
 }
 
 fn session_path() -> Result<PathBuf, Failure> {
-    let home = variable("XDG_STATE_HOME").map(PathBuf::from);
-    let home = home.or_else(|| variable("HOME").map(|home| Path::new(&home).join(".local/state")));
+    let home = env_var("XDG_STATE_HOME").map(PathBuf::from);
+    let home = home.or_else(|| env_var("HOME").map(|home| Path::new(&home).join(".local/state")));
     let home =
         home.ok_or_else(|| Failure::Usage("cannot locate the session file: set HOME or XDG_STATE_HOME".into()))?;
     Ok(home.join("symbolon/session.json"))

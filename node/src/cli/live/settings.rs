@@ -7,7 +7,9 @@ use super::connection::{GlobalArgs, RemoteNode};
 use super::recipes::{private_ca, site_name};
 use super::{fetch_all, show};
 use crate::cli::Failure;
-use symbolon_server::recipes::{EMAIL_VERIFIED, FilledSetting, Recipe, RenderContext, Values, lacks_claim, values};
+use symbolon_server::recipes::{
+    EMAIL_VERIFIED, FilledSetting, Recipe, RecipeValues, RenderContext, lacks_claim, values,
+};
 
 /// The maximum number of users listed in the warning that an app would refuse them.
 const MAX_LISTED_USERS: usize = 5;
@@ -25,14 +27,14 @@ pub(super) async fn print_settings(
     }
     let filled = recipe.settings(&context).map_err(Failure::Usage)?;
     let address = context.values.get("address").map_or("", String::as_str);
-    let start = recipe.start_at(address, &context.values);
+    let start = recipe.sign_in_url(address, &context.values);
     print_filled(node, &context.values, start.as_deref(), &filled)
 }
 
 /// Prints settings, with comments for where they belong: so they can be copied, or written into a file, as a whole.
 pub(super) fn print_filled(
     node: &RemoteNode,
-    values: &Values,
+    values: &RecipeValues,
     start: Option<&str>,
     all: &[FilledSetting],
 ) -> Result<(), Failure> {
@@ -43,7 +45,7 @@ pub(super) fn print_filled(
         show::line(&format!("{name}  {secret}"))?;
     }
     for filled in all {
-        let (before, after) = filled.syntax.comment();
+        let (before, after) = filled.syntax.comment_delimiters();
         show::line(&format!("\n{before}{}:{after}", filled.place))?;
         let width = filled.fields.iter().map(|(label, _)| label.chars().count()).max().unwrap_or_default();
         for (label, value) in &filled.fields {
@@ -59,7 +61,7 @@ pub(super) fn print_filled(
 }
 
 /// The settings as JSON for programs, with each client by its suffix.
-pub(super) fn as_json(values: &Values, start: Option<&str>, all: &[FilledSetting]) -> Value {
+pub(super) fn as_json(values: &RecipeValues, start: Option<&str>, all: &[FilledSetting]) -> Value {
     let mut clients = Map::new();
     for (name, id) in values {
         let Some(suffix) = name.strip_suffix("id").filter(|suffix| suffix.is_empty() || suffix.ends_with('.')) else {
@@ -88,7 +90,7 @@ pub(super) async fn print_notes(
     globals: &GlobalArgs,
     recipe: &Recipe,
     id: &str,
-    chosen: &Values,
+    chosen: &RecipeValues,
 ) -> Result<(), Failure> {
     let mut notes = recipe.notes(chosen);
     for role in &recipe.role {
@@ -140,28 +142,33 @@ pub(super) async fn common_values(
     node: &RemoteNode,
     globals: &GlobalArgs,
     addresses: &[String],
-) -> Result<Values, Failure> {
-    let metadata = node.ask(("GET", "/.well-known/openid-configuration"), None).await?;
+) -> Result<RecipeValues, Failure> {
+    let metadata = node.call(("GET", "/.well-known/openid-configuration"), None).await?;
     let name = match site_name(globals) {
         Some(name) => Some(name),
         None => cluster_site_name(node).await,
     };
-    Ok(values::common(&metadata.json, name, addresses))
+    Ok(values::base_values(&metadata.json, name, addresses))
 }
 
 /// Replaces the cluster's URLs by those of the app's Keycloak realm, if the cluster serves one for it.
-pub(super) async fn use_realm_urls(node: &RemoteNode, client: &Value, values: &mut Values) -> Result<(), Failure> {
+pub(super) async fn use_realm_urls(
+    node: &RemoteNode,
+    client: &Value,
+    values: &mut RecipeValues,
+) -> Result<(), Failure> {
     let Some(realm) = client["keycloak_realm"].as_str() else { return Ok(()) };
-    let metadata = node.response(("GET", &format!("/realms/{realm}/.well-known/openid-configuration")), None).await?;
+    let metadata =
+        node.raw_response(("GET", &format!("/realms/{realm}/.well-known/openid-configuration")), None).await?;
     if metadata.status == 200 {
-        values.extend(values::common(&metadata.body, values.get("place").cloned(), &[]));
+        values.extend(values::base_values(&metadata.body, values.get("place").cloned(), &[]));
     }
     Ok(())
 }
 
 /// The site name in the cluster-wide settings. A node of an older release has none.
 async fn cluster_site_name(node: &RemoteNode) -> Option<String> {
-    let reply = node.ask(("GET", "/api/admin/settings/pages"), None).await.ok()?;
+    let reply = node.call(("GET", "/api/admin/settings/pages"), None).await.ok()?;
     let pages: symbolon_api::settings::SettingsSection = reply.decode().ok()?;
     Some(pages.values.get("name").filter(|_| pages.source == "cluster")?.as_str()?.to_owned())
 }

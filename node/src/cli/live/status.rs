@@ -18,8 +18,8 @@ use super::connection::{GlobalArgs, RemoteNode};
 use super::issuer_warning::{self, IssuerWarning};
 use super::show::{self, column, field};
 use crate::cli::reply::Reply;
-use crate::cli::{Failure, variable};
-use symbolon_server::net::client::{Client, Trust};
+use crate::cli::{Failure, env_var};
+use symbolon_server::net::client::{Client, ServerTrust};
 
 /// The refresh interval of `--watch`, and the timeout for requests to other nodes.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,7 +44,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl StatusArgs {
     /// Asks the node whether it is ready.
-    pub(super) async fn check(&self, globals: &GlobalArgs) -> Result<(), Failure> {
+    pub(super) async fn check_readiness(&self, globals: &GlobalArgs) -> Result<(), Failure> {
         let (origin, client) = globals.health_target()?;
         let look = tokio::time::timeout(TIMEOUT, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
         let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {TIMEOUT:?}")));
@@ -112,11 +112,11 @@ const COLUMNS: [show::TableColumn; 7] = [
 
 /// One node in the output. Scripts parse these fields.
 #[derive(Serialize)]
-struct Row {
+struct StatusRow {
     name: String,
     address: String,
     #[serde(flatten)]
-    report: Report,
+    report: ReadinessSummary,
     lag: Option<String>,
     clock: Option<String>,
     heard: Option<String>,
@@ -125,7 +125,7 @@ struct Row {
 
 /// The part of a row that comes from the node's own readiness response.
 #[derive(Serialize)]
-struct Report {
+struct ReadinessSummary {
     state: String,
     version: Option<String>,
     #[serde(serialize_with = "health_name")]
@@ -135,15 +135,15 @@ struct Report {
     problems: String,
     /// What is wrong with the store, such as a full disk or an unconfirmed database.
     store: Option<String>,
-    /// The descriptions of the problems in [`EXPLAINED`].
+    /// The descriptions of the problems in [`EXPLAINED_CONDITIONS`].
     #[serde(skip)]
     details: BTreeSet<String>,
 }
 
-impl Report {
+impl ReadinessSummary {
     /// The report for a node that provided no readiness response.
-    fn of_state(state: &str, health: Health) -> Report {
-        Report {
+    fn from_state(state: &str, health: Health) -> ReadinessSummary {
+        ReadinessSummary {
             state: state.to_owned(),
             version: None,
             health,
@@ -159,10 +159,10 @@ fn health_name<S: Serializer>(health: &Health, serializer: S) -> Result<S::Ok, S
 }
 
 /// Prints the table. Statuses are colored on a terminal, unless `NO_COLOR` is set.
-fn print_table(rows: &[Row]) -> Result<(), Failure> {
+fn print_table(rows: &[StatusRow]) -> Result<(), Failure> {
     let has_color =
-        stdout().is_terminal() && variable("NO_COLOR").is_none() && variable("TERM").as_deref() != Some("dumb");
-    let cells = |row: &Row| {
+        stdout().is_terminal() && env_var("NO_COLOR").is_none() && env_var("TERM").as_deref() != Some("dumb");
+    let cells = |row: &StatusRow| {
         let mut cells = json!(row);
         cells["status"] = status_text(&row.report).into();
         cells
@@ -178,7 +178,7 @@ fn print_table(rows: &[Row]) -> Result<(), Failure> {
 }
 
 /// The status as the console words it, followed by the node's problems.
-fn status_text(report: &Report) -> String {
+fn status_text(report: &ReadinessSummary) -> String {
     let word = match report.health {
         Health::Healthy => "Healthy",
         Health::Syncing => "Syncing",
@@ -194,7 +194,7 @@ fn status_text(report: &Report) -> String {
 /// The rows, the warning about the issuer URL, and the warnings about the cluster-wide settings.
 async fn fetch_status(
     node: &RemoteNode,
-) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<String>, Vec<NameConflict>), Failure> {
+) -> Result<(Vec<StatusRow>, Option<IssuerWarning>, Vec<String>, Vec<NameConflict>), Failure> {
     let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
@@ -206,20 +206,22 @@ async fn fetch_status(
         }
         let is_behind = lag.is_some_and(|lag| lag > 0);
         let former = match one.standing.as_deref() {
-            Some("put_out") => Some(Report::of_state("put out", Health::Expelled)),
-            Some("left") => Some(Report::of_state("left", Health::Left)),
+            Some("put_out") => Some(ReadinessSummary::from_state("put out", Health::Expelled)),
+            Some("left") => Some(ReadinessSummary::from_state("left", Health::Left)),
             _ => None,
         };
         let report = match (&one.ready, former) {
-            (Some(ready), Some(former)) => Report { health: former.health, ..summarize(ready, false) },
-            (Some(ready), None) => summarize(ready, is_behind),
+            (Some(ready), Some(former)) => {
+                ReadinessSummary { health: former.health, ..summarize_readiness(ready, false) }
+            }
+            (Some(ready), None) => summarize_readiness(ready, is_behind),
             // A former member is not asked, since another node may have its address by now.
             (None, Some(former)) => former,
             (None, None) => fetch_report(&one.address, is_behind).await,
         };
         let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
         let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
-        rows.push(Row {
+        rows.push(StatusRow {
             name: one.name,
             address: one.address,
             report,
@@ -241,27 +243,28 @@ async fn fetch_status(
 /// Whether another node reports the same state digest as the queried node.
 async fn has_same_digest(node: &RemoteNode, address: &str) -> bool {
     let path = "/api/gossip/stats";
-    let Ok(client) = Client::trusting(Trust::Anybody, None) else { return false };
-    let theirs = tokio::time::timeout(REFRESH_INTERVAL, client.send(address, ("GET", path), &[], None)).await;
-    let ours = node.ask(("GET", path), None).await;
-    let (Ok(Ok(theirs)), Ok(ours)) = (theirs, ours) else { return false };
+    let Ok(client) = Client::with_trust(ServerTrust::Anybody, None) else { return false };
+    let peer_response = tokio::time::timeout(REFRESH_INTERVAL, client.send(address, ("GET", path), &[], None)).await;
+    let ours = node.call(("GET", path), None).await;
+    let (Ok(Ok(peer_response)), Ok(ours)) = (peer_response, ours) else { return false };
     let digest = |reply: Reply| reply.decode_or_warn().map(|statistics: Statistics| statistics.digest);
-    theirs.status == 200
-        && digest(ours).is_some_and(|ours| digest(Reply::new(address, ("GET", path), theirs.body)) == Some(ours))
+    peer_response.status == 200
+        && digest(ours)
+            .is_some_and(|ours| digest(Reply::new(address, ("GET", path), peer_response.body)) == Some(ours))
 }
 
 /// Fetches the status that another node reports about itself, if it answers.
-async fn fetch_report(address: &str, is_behind: bool) -> Report {
+async fn fetch_report(address: &str, is_behind: bool) -> ReadinessSummary {
     // The state is public, and the request contains no secret, so any certificate will do.
-    let no_response = || Report::of_state("no answer", Health::Unreachable);
-    let Ok(client) = Client::trusting(Trust::Anybody, None) else { return no_response() };
+    let no_response = || ReadinessSummary::from_state("no answer", Health::Unreachable);
+    let Ok(client) = Client::with_trust(ServerTrust::Anybody, None) else { return no_response() };
     let look = client.send(address, ("GET", "/readyz"), &[], None);
     match tokio::time::timeout(REFRESH_INTERVAL, look).await {
         Ok(Ok(answer)) => match Reply::new(address, ("GET", "/readyz"), answer.body).decode_or_warn() {
-            Some(ready) => summarize(&ready, is_behind),
-            None => Report {
+            Some(ready) => summarize_readiness(&ready, is_behind),
+            None => ReadinessSummary {
                 problems: "invalid response".into(),
-                ..Report::of_state(&format!("{NOT_READY}invalid response"), Health::NotReady)
+                ..ReadinessSummary::from_state(&format!("{NOT_READY}invalid response"), Health::NotReady)
             },
         },
         Ok(Err(_)) | Err(_) => no_response(),
@@ -269,7 +272,7 @@ async fn fetch_report(address: &str, is_behind: bool) -> Report {
 }
 
 /// The reasons and alarms whose descriptions are printed, because they name a cause or a remedy.
-const EXPLAINED: &[&str] = &[
+const EXPLAINED_CONDITIONS: &[&str] = &[
     "audit_backlog",
     "backup_failed",
     "acme_failed",
@@ -288,7 +291,7 @@ const EXPLAINED: &[&str] = &[
 ];
 
 /// Summarizes a node's readiness response.
-fn summarize(ready: &Readiness, is_behind: bool) -> Report {
+fn summarize_readiness(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
     let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
     let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY}{}", names(&ready.reasons)) };
     if !ready.alarms.is_empty() {
@@ -296,14 +299,22 @@ fn summarize(ready: &Readiness, is_behind: bool) -> Report {
     }
     let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
     let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
-    let explained = ready.reasons.iter().chain(&ready.alarms).filter(|one| EXPLAINED.contains(&one.name.as_str()));
+    let explained =
+        ready.reasons.iter().chain(&ready.alarms).filter(|one| EXPLAINED_CONDITIONS.contains(&one.name.as_str()));
     let details = explained.map(|one| one.detail.clone()).collect();
-    let health = Health::of_reachable(Some(ready), is_behind);
-    Report { state, version: Some(ready.version.clone()), health, problems: problems(ready), store, details }
+    let health = Health::for_reachable_member(Some(ready), is_behind);
+    ReadinessSummary {
+        state,
+        version: Some(ready.version.clone()),
+        health,
+        problems: format_problems(ready),
+        store,
+        details,
+    }
 }
 
 /// The names of a node's reasons for not being ready, and of its other alarms.
-fn problems(ready: &Readiness) -> String {
+fn format_problems(ready: &Readiness) -> String {
     let reasons: Vec<&str> = ready.reasons.iter().map(|reason| reason.name.as_str()).collect();
     let alarms = ready.alarms.iter().map(|alarm| alarm.name.as_str()).filter(|alarm| !reasons.contains(alarm));
     match (reasons.join(", "), alarms.collect::<Vec<_>>().join(", ")) {
@@ -331,7 +342,7 @@ mod tests {
             let [reasons, alarms] =
                 [reasons, alarms].map(|names| names.split_whitespace().map(condition).collect::<Vec<_>>());
             let readiness = Readiness { ready: reasons.is_empty(), reasons, alarms, version: "1".into() };
-            let report = summarize(&readiness, is_behind);
+            let report = summarize_readiness(&readiness, is_behind);
             assert_eq!(report.details.len(), usize::from(table.contains("clock_behind")));
             assert_eq!(status_text(&report), table);
             assert_eq!(json!(report), json!({ "state": state, "health": health, "version": "1", "store": null }));

@@ -1,4 +1,4 @@
-//! `symbolon user` and `symbolon session`.
+//! `symbolon user` and `symbolon session`: commands that manage users and their sessions.
 
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
@@ -11,14 +11,15 @@ use symbolon_server::date::date_time;
 
 use super::app_passwords::AppPasswordCommand;
 use super::bulk::{BulkCommand, UserListArgs};
-use super::connection::{RemoteNode, segment};
+use super::connection::{RemoteNode, path_segment};
 use super::edit::ReadMode;
-use super::fields::Fields;
+use super::fields::FieldSchema;
 use super::show::{self, column, field};
 use super::{
-    WaitArgs, change, change_or, fetch_all, fields, names, query_string, replication_note, show_one, submit,
+    WaitArgs, apply_change, apply_change_or, fetch_all, fields, names, query_string, replication_note, show_one,
+    submit_change,
 };
-use crate::cli::{Failure, ask_new_password, hash};
+use crate::cli::{Failure, print_password_hash, prompt_for_new_password};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum UserCommand {
@@ -203,8 +204,9 @@ impl ProfileFlags {
 }
 
 /// The fields that user commands accept: the profile, the username, the groups, and a password or its hash.
-pub(in crate::cli) fn known_fields() -> Fields {
-    Fields::in_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"]).and_list("groups")
+pub(in crate::cli) fn known_fields() -> FieldSchema {
+    FieldSchema::from_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"])
+        .with_list_field("groups")
 }
 
 /// The fields to send, and the groups to which `+=` and `-=` were applied. Comparing the result with those groups,
@@ -215,10 +217,10 @@ async fn read_changes(
     typed: &[String],
 ) -> Result<(Map<String, Value>, Option<Vec<String>>), Failure> {
     let fields = known_fields().read(typed)?;
-    if fields.reads() == ReadMode::Nothing {
+    if fields.read_mode() == ReadMode::Nothing {
         return Ok((fields.applied_to(node, &Value::Null).await?, None));
     }
-    let stored = node.ask(("GET", path), None).await?;
+    let stored = node.call(("GET", path), None).await?;
     Ok((fields.applied_to(node, &stored.json).await?, Some(stored.decode::<UserResponse>()?.groups)))
 }
 
@@ -241,8 +243,8 @@ async fn set_groups(
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
     let steps: Vec<_> = new.chain(old).collect();
     for &(method, group, action) in &steps {
-        let endpoint = format!("{path}/groups/{}", segment(group));
-        change(node, (method, &endpoint), None, wait, &format!("{action} {group}")).await?;
+        let endpoint = format!("{path}/groups/{}", path_segment(group));
+        apply_change(node, (method, &endpoint), None, wait, &format!("{action} {group}")).await?;
     }
     Ok(!steps.is_empty())
 }
@@ -277,12 +279,12 @@ fn prompt_password(body: &mut UserBody, name: &str) -> Result<(), Failure> {
         return Err(Failure::Usage(format!("--password and {field}=… both set the password: use only one")));
     }
     body.profile.remove("password");
-    body.password = Some(ask_new_password(&format!("Password for {name}"))?);
+    body.password = Some(prompt_for_new_password(&format!("Password for {name}"))?);
     Ok(())
 }
 
 /// Adds a user, unless they already exist, and prints a link for them.
-async fn invite(
+async fn invite_user(
     node: &RemoteNode,
     name: &str,
     body: &UserBody,
@@ -296,10 +298,10 @@ async fn invite(
     if known_fields().is_field(name) {
         return Err(Failure::Usage(format!("the username is missing: symbolon user invite NAME {name}")));
     }
-    let path = format!("/api/admin/users/{}", segment(name));
-    let (endpoint, known) = (format!("{path}/invitation"), node.response(("GET", &path), None).await?);
+    let path = format!("/api/admin/users/{}", path_segment(name));
+    let (endpoint, known) = (format!("{path}/invitation"), node.raw_response(("GET", &path), None).await?);
     if known.status != 404 {
-        let known = known.success(&node.origin).map_err(Failure::Failed)?.body;
+        let known = known.require_success(&node.origin).map_err(Failure::Failed)?.body;
         if let Some(field) = first_difference(body, &known) {
             return Err(Failure::Failed(format!(
                 "user {name} already exists with a different value for {field}: change it with `symbolon user set`, \
@@ -308,7 +310,7 @@ async fn invite(
         }
         return print_link(node, &endpoint, "The user already exists and was not changed. ", no_mail).await;
     }
-    let applied = submit(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
+    let applied = submit_change(node, ("POST", "/api/admin/users"), Some(&json!(body)), wait).await?;
     let CreatedUser { username, .. } = applied.reply.decode()?;
     eprintln!("added user {username}{}", replication_note(node, &applied.receipt).await);
     print_link(node, &endpoint, "", no_mail).await?;
@@ -340,12 +342,12 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
         true => format!("{endpoint}?{}", query_string(&LinkQuery { mail: Some(false) })),
         false => endpoint.to_owned(),
     };
-    let reply = node.ask(("POST", &endpoint), None).await?;
+    let reply = node.call(("POST", &endpoint), None).await?;
     let PasswordLink { username: user, link, expires, mailed_to } = reply.decode()?;
     if node.json {
         return show::json(&reply.json);
     }
-    let until = date(expires);
+    let until = format_date(expires);
     let Some(link) = link else {
         let address = mailed_to.unwrap_or_default();
         return show::line(&format!(
@@ -373,11 +375,11 @@ async fn list(node: &RemoteNode, args: UserListArgs) -> Result<(), Failure> {
 impl UserCommand {
     /// Runs the command if it needs no node; otherwise returns `None`.
     pub(in crate::cli) fn run_offline(&self) -> Option<Result<(), Failure>> {
-        matches!(self, UserCommand::Hash).then(hash)
+        matches!(self, UserCommand::Hash).then(print_password_hash)
     }
 
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let path = |name: &str| format!("/api/admin/users/{}", segment(name));
+        let path = |name: &str| format!("/api/admin/users/{}", path_segment(name));
         match self {
             UserCommand::List(args) => list(node, args).await,
             UserCommand::Bulk(command) => command.run(node).await,
@@ -388,11 +390,11 @@ impl UserCommand {
                     prompt_password(&mut body, &name)?;
                 }
                 let done = format!("added user {}", new_login_name(&name).unwrap_or(name));
-                change(node, ("POST", "/api/admin/users"), Some(&json!(body)), &wait, &done).await.map(drop)
+                apply_change(node, ("POST", "/api/admin/users"), Some(&json!(body)), &wait, &done).await.map(drop)
             }
             UserCommand::Invite { name, fields, profile, group, no_mail, wait } => {
                 let body = new_user(&name, &profile.merge(fields)?, group)?;
-                invite(node, &name, &body, &wait, no_mail).await
+                invite_user(node, &name, &body, &wait, no_mail).await
             }
             UserCommand::Reset { name, no_mail } => {
                 print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
@@ -401,21 +403,7 @@ impl UserCommand {
                 print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
             UserCommand::Set { name, fields, profile, password, wait } => {
-                let (mut profile, known) = read_changes(node, &path(&name), &profile.merge(fields)?).await?;
-                let groups = take_groups(&mut profile)?;
-                let mut body = UserBody { profile, ..UserBody::default() };
-                if password {
-                    prompt_password(&mut body, &name)?;
-                }
-                if let Some(groups) = groups
-                    && set_groups(node, &path(&name), known, &groups, &wait).await?
-                    && body.profile.is_empty()
-                    && !password
-                {
-                    return Ok(());
-                }
-                let done = format!("updated user {name}");
-                change(node, ("PATCH", &path(&name)), Some(&json!(body)), &wait, &done).await.map(drop)
+                update_user(node, &path(&name), &name, &profile.merge(fields)?, password, &wait).await
             }
             UserCommand::Rename { name, new_name, wait } => {
                 let new_name = new_login_name(&new_name).unwrap_or(new_name);
@@ -423,29 +411,65 @@ impl UserCommand {
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
-                change_or(node, endpoint, &wait, &format!("disabled user {name}"), "the user is already disabled")
-                    .await
+                apply_change_or(
+                    node,
+                    endpoint,
+                    &wait,
+                    &format!("disabled user {name}"),
+                    "the user is already disabled",
+                )
+                .await
             }
             UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
-                change_or(node, endpoint, &wait, &format!("enabled user {name}"), "the user is not disabled").await
+                apply_change_or(node, endpoint, &wait, &format!("enabled user {name}"), "the user is not disabled")
+                    .await
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
-                change(node, endpoint, None, &wait, &format!("revoked all sessions of {name}")).await.map(drop)
+                apply_change(node, endpoint, None, &wait, &format!("revoked all sessions of {name}")).await.map(drop)
             }
             UserCommand::ResetFactors { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/factors", path(&name)));
-                change(node, endpoint, None, &wait, &format!("reset the second factors of {name}")).await.map(drop)
+                apply_change(node, endpoint, None, &wait, &format!("reset the second factors of {name}"))
+                    .await
+                    .map(drop)
             }
             UserCommand::Delete { name, wait } => {
-                change(node, ("DELETE", &path(&name)), None, &wait, &format!("deleted user {name}")).await.map(drop)
+                apply_change(node, ("DELETE", &path(&name)), None, &wait, &format!("deleted user {name}"))
+                    .await
+                    .map(drop)
             }
             UserCommand::Offboard(arguments) => arguments.run(node).await,
             UserCommand::AppPasswords(command) => command.run(node).await,
-            UserCommand::Hash => hash(),
+            UserCommand::Hash => print_password_hash(),
         }
     }
+}
+
+async fn update_user(
+    node: &RemoteNode,
+    path: &str,
+    name: &str,
+    fields: &[String],
+    password: bool,
+    wait: &WaitArgs,
+) -> Result<(), Failure> {
+    let (mut profile, known) = read_changes(node, path, fields).await?;
+    let groups = take_groups(&mut profile)?;
+    let mut body = UserBody { profile, ..UserBody::default() };
+    if password {
+        prompt_password(&mut body, name)?;
+    }
+    if let Some(groups) = groups
+        && set_groups(node, path, known, &groups, wait).await?
+        && body.profile.is_empty()
+        && !password
+    {
+        return Ok(());
+    }
+    let done = format!("updated user {name}");
+    apply_change(node, ("PATCH", path), Some(&json!(body)), wait, &done).await.map(drop)
 }
 
 #[derive(Subcommand)]
@@ -472,10 +496,10 @@ pub(in crate::cli) enum SessionCommand {
 
 impl SessionCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let path = |name: &str| format!("/api/admin/users/{}", segment(name));
+        let path = |name: &str| format!("/api/admin/users/{}", path_segment(name));
         match self {
             SessionCommand::List { user } => {
-                let open = node.ask(("GET", &format!("{}/sessions", path(&user))), None).await?;
+                let open = node.call(("GET", &format!("{}/sessions", path(&user))), None).await?;
                 let list: SessionList = open.decode()?;
                 if list.truncated {
                     eprintln!(
@@ -487,13 +511,14 @@ impl SessionCommand {
                 if node.json { show::json(&open.json) } else { print_sessions(&list) }
             }
             SessionCommand::End { id, app_of: None, wait } => {
-                let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", segment(&id)));
-                change_or(node, endpoint, &wait, "revoked the session", "the session has already ended").await
+                let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", path_segment(&id)));
+                apply_change_or(node, endpoint, &wait, "revoked the session", "the session has already ended").await
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
-                let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), segment(&id)));
+                let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), path_segment(&id)));
                 let done = format!("revoked {id}'s access to {user}'s account");
-                change_or(node, endpoint, &wait, &done, &format!("{id} has no access to {user}'s account")).await
+                apply_change_or(node, endpoint, &wait, &done, &format!("{id} has no access to {user}'s account"))
+                    .await
             }
         }
     }
@@ -507,17 +532,17 @@ fn print_sessions(open: &SessionList) -> Result<(), Failure> {
             (Some(one), None) | (None, Some(one)) => one.to_owned(),
             (None, None) => "unknown browser or client".to_owned(),
         };
-        json!({ "id": session.id, "what": what, "from": session.address, "since": date(session.since) })
+        json!({ "id": session.id, "what": what, "from": session.address, "since": format_date(session.since) })
     };
     let app = |app: &AuthorizedApp| {
         let kind = if app.device { "device" } else { "app" };
         let what = format!("{kind} {}", show::printable(&app.client_name));
-        json!({ "id": app.client_id, "what": what, "from": null, "since": date(app.since) })
+        json!({ "id": app.client_id, "what": what, "from": null, "since": format_date(app.since) })
     };
     let lines: Vec<Value> = open.sessions.iter().map(browser).chain(open.apps.iter().map(app)).collect();
     show::table(&[field("id"), column("client", "what"), field("from"), field("since")], &lines)
 }
 
-fn date(seconds: u64) -> String {
+fn format_date(seconds: u64) -> String {
     date_time(Wall(seconds.saturating_mul(1000)))
 }

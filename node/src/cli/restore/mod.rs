@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use zeroize::Zeroizing;
 
-use super::backup::{date, failed, input};
+use super::backup::{failed, format_date, input};
 use super::identity::parse_identity;
 use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
@@ -62,7 +62,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
     let is_named =
         args.dir.is_some() || reach.config_path().is_ok_and(|known| trust::is_same_file(&known, &plan.config_path));
     trust::list_outside_paths(&plan, is_named || seal.is_some())?;
-    let database = plan.settings.database();
+    let database = plan.settings.database_file();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
     let running = |problem: StoreError| match problem {
         StoreError::Locked(path) => {
@@ -71,8 +71,11 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
         other => failed(other),
     };
     super::locate::check_free_for_restore(&plan.config_path, &plan.settings)?;
-    let lock =
-        if plan.settings.data_dir.is_dir() { Some(LockedDatabase::take(&database).map_err(running)?) } else { None };
+    let lock = if plan.settings.data_dir.is_dir() {
+        Some(LockedDatabase::acquire(&database).map_err(running)?)
+    } else {
+        None
+    };
     if !args.force && !plan.confirm_replace(input::name(&args.file), &backup.manifest)? {
         return Err(Failure::Failed("canceled; nothing was changed".into()));
     }
@@ -80,12 +83,13 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
         trust::check_owner(&database, owner, &backup.manifest)?;
     }
     let mut staged = StagedFiles::default();
-    let peers = plan.stage(&backup, seal.as_ref(), &mut staged)?;
-    let stopped = lock.map_or_else(|| LockedDatabase::take(&database).map_err(running), Ok)?;
+    let peers = plan.stage_files(&backup, seal.as_ref(), &mut staged)?;
+    let stopped = lock.map_or_else(|| LockedDatabase::acquire(&database).map_err(running), Ok)?;
     // An existing peers file is kept, and records every expulsion that the node had received.
-    let verifies =
-        stopped.mark_members(&staged_path(&database), plan.settings.peers_file().exists()).map_err(failed)?;
-    let kept = plan.install(&stopped, &mut staged, &backup.manifest)?;
+    let verifies = stopped
+        .mark_members_unverified(&staged_path(&database), plan.settings.peers_file().exists())
+        .map_err(failed)?;
+    let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
     print_summary(&plan, &backup.manifest, &kept, &staged.unknown_owners, has_peers, verifies)
 }
@@ -115,11 +119,11 @@ struct RestorePlan {
 
 impl RestorePlan {
     fn new(place: &Path, backup: &Backup, seal: Option<&BackupCipher>) -> Result<RestorePlan, Failure> {
-        let member = |name: &str| backup.bytes(name, seal).map_err(failed);
+        let member = |name: &str| backup.read_member(name, seal).map_err(failed);
         let has_identity = backup.members.iter().any(|member| member.name == IDENTITY);
         // Decrypting the first file reveals whether the passphrase is right.
         let identity = member(IDENTITY)?;
-        let text = match (config::text(place), member(CONFIGURATION)?) {
+        let text = match (config::read_text(place), member(CONFIGURATION)?) {
             // A backup without the identity can only be restored to the node that made it, with that node's existing
             // configuration.
             (Ok(text), _) if !has_identity => text,
@@ -141,7 +145,7 @@ impl RestorePlan {
             .ok_or_else(|| missing_identity_error(&settings.identity_file.display().to_string()))?;
         let keys = parse_identity(&bytes, &settings)?;
         let Manifest { node, name, .. } = &backup.manifest;
-        trust::check_owner(parent(place), keys.node(), &backup.manifest)?;
+        trust::check_owner(parent_dir(place), keys.node(), &backup.manifest)?;
         if !backup.is_signed_by(&keys.gossip_key(), &crypto::production()) {
             let problem = format!(
                 "the backup does not have a valid signature from node {name} ({node}), so it was \
@@ -162,7 +166,7 @@ impl RestorePlan {
             let existing = fs::read(&part.path).ok().map(Zeroizing::new);
             let stays = !has_identity || PRESERVED_FILES.contains(&&*part.name);
             let is_same = |existing: &Zeroizing<Vec<u8>>| {
-                backup.bytes(&part.name, seal).is_ok_and(|archived| archived.as_ref() == Some(existing))
+                backup.read_member(&part.name, seal).is_ok_and(|archived| archived.as_ref() == Some(existing))
             };
             match &existing {
                 Some(existing) if stays || is_same(existing) => continue,
@@ -171,8 +175,8 @@ impl RestorePlan {
             }
             plan.parts.push((part, member.clone()));
         }
-        if plan.settings.database().exists() {
-            plan.replaced.push(plan.settings.database());
+        if plan.settings.database_file().exists() {
+            plan.replaced.push(plan.settings.database_file());
         }
         Ok(plan)
     }
@@ -183,18 +187,21 @@ impl RestorePlan {
             return Ok(true);
         }
         let files: String = self.replaced.iter().map(|path| format!("  {}\n", path.display())).collect();
-        let about =
-            format!("{} was created on {}. Restoring it replaces:\n{files}", file.display(), date(manifest.made()));
+        let about = format!(
+            "{} was created on {}. Restoring it replaces:\n{files}",
+            file.display(),
+            format_date(manifest.created_at())
+        );
         if !stdin().is_terminal() {
             return Err(Failure::Failed(format!(
                 "{about}Pass --force to continue. The existing files are renamed, not deleted"
             )));
         }
-        confirm::ask(&format!("{about}The existing files are renamed, not deleted. Continue?"))
+        confirm::prompt_yes_no(&format!("{about}The existing files are renamed, not deleted. Continue?"))
     }
 
     /// Writes each file beside its final path, and validates the database. Returns the number of peers in the database.
-    fn stage(
+    fn stage_files(
         &self,
         backup: &Backup,
         seal: Option<&BackupCipher>,
@@ -205,17 +212,18 @@ impl RestorePlan {
         }
         let damaged = || Failure::Failed("the backup contains no database".into());
         let member = backup.members.iter().find(|member| member.name == DATABASE).ok_or_else(damaged)?;
-        let path = self.settings.database();
+        let path = self.settings.database_file();
         // The copy in the backup belongs to the user who made the backup, such as root.
         let member = ArchiveEntry { owner: self.owner(backup), ..member.clone() };
         staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(failed))?;
-        store::check(&staged_path(&path), &StoreVerifier::new(crypto::production(), self.keys.clone()))
+        store::verify_copy(&staged_path(&path), &StoreVerifier::new(crypto::production(), self.keys.clone()))
             .map_err(failed)
     }
 
     /// The owner of the node: the user to whom its identity belongs.
     fn owner(&self, backup: &Backup) -> FileOwner {
-        let existing = fs::metadata(&self.settings.identity_file).ok().map(|metadata| FileOwner::of(&metadata));
+        let existing =
+            fs::metadata(&self.settings.identity_file).ok().map(|metadata| FileOwner::from_metadata(&metadata));
         let archived =
             || backup.members.iter().find(|member| member.name == IDENTITY).map(|member| member.owner.clone());
         existing.or_else(archived).unwrap_or_default()
@@ -223,7 +231,7 @@ impl RestorePlan {
 
     /// Moves all files to their final paths. The configuration comes last, so that no node starts half restored.
     /// Returns the new names of the former files.
-    fn install(
+    fn install_files(
         &self,
         stopped: &LockedDatabase,
         staged: &mut StagedFiles,
@@ -236,7 +244,7 @@ impl RestorePlan {
                 kept.push(store::link_with_suffix(&part.path, REPLACED_SUFFIX)?);
             }
             fs::rename(staged_path(&part.path), &part.path)?;
-            File::open(parent(&part.path))?.sync_all()
+            File::open(parent_dir(&part.path))?.sync_all()
         };
         let to_failure = |part: &NodeFile, problem| {
             Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))
@@ -244,12 +252,13 @@ impl RestorePlan {
         for (part, _) in first {
             place(part).map_err(|problem| to_failure(part, problem))?;
         }
-        let database = stopped.restore(&staged_path(&self.settings.database()), manifest.made()).map_err(failed)?;
+        let database =
+            stopped.restore(&staged_path(&self.settings.database_file()), manifest.created_at()).map_err(failed)?;
         for (part, _) in last {
             place(part).map_err(|problem| to_failure(part, problem))?;
         }
         kept.extend(database);
-        staged.set_owner(&self.settings.database().with_extension("lock"));
+        staged.set_owner(&self.settings.database_file().with_extension("lock"));
         Ok(kept)
     }
 }
@@ -280,9 +289,9 @@ impl StagedFiles {
     ) -> Result<(), Failure> {
         let next = staged_path(path);
         let to_failure = |problem: io::Error| Failure::Failed(format!("{}: {problem}", next.display()));
-        let above = parent(path).ancestors().take_while(|dir| !dir.as_os_str().is_empty() && !dir.exists());
+        let above = parent_dir(path).ancestors().take_while(|dir| !dir.as_os_str().is_empty() && !dir.exists());
         let missing: Vec<PathBuf> = above.map(Path::to_owned).collect();
-        fs::create_dir_all(parent(path)).map_err(to_failure)?;
+        fs::create_dir_all(parent_dir(path)).map_err(to_failure)?;
         match fs::remove_file(&next) {
             Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(to_failure(problem)),
             _ => self.files.push(next.clone()),
@@ -322,7 +331,7 @@ fn staged_path(path: &Path) -> PathBuf {
     name.into()
 }
 
-fn parent(path: &Path) -> &Path {
+fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
@@ -335,7 +344,7 @@ fn print_summary(
     verifies_members: bool,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
-    let (made, place) = (date(manifest.made()), plan.config_path.display());
+    let (made, place) = (format_date(manifest.created_at()), plan.config_path.display());
     let mut text = format!("Restored node {name} ({node}) as of {made}. Its configuration is {place}.\n");
     for path in kept {
         text += &format!("Kept the previous file as {}\n", path.display());

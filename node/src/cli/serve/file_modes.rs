@@ -8,23 +8,25 @@ use symbolon_server::config::Settings;
 use symbolon_server::crypto::secret_text::{self, SecretFileError};
 use symbolon_server::setup::first_start::link;
 use symbolon_server::storage::backup::node_files;
-use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, OTHERS, Restriction, SHARED_WRITE, restrict};
+use symbolon_server::storage::permissions::{
+    GROUP_AND_OTHERS, OTHERS_BITS, RestrictOutcome, SHARED_WRITE, restrict_permissions,
+};
 
 /// What follows a file's name in the names of its journals and copies, which are equally private.
-const COMPANIONS: [&str; 6] = ["-wal", "-shm", ".snapshot", ".before-restore", ".version-1", ".unsound-"];
+const SIDECAR_SUFFIXES: [&str; 6] = ["-wal", "-shm", ".snapshot", ".before-restore", ".version-1", ".unsound-"];
 /// The endings of the options that name a file with a secret.
 const SECRET_OPTIONS: [&str; 2] = ["secret_file", "password_file"];
 
 /// Restricts the private files of the node that is configured in `config`, and logs each change.
 pub(super) fn tighten(config: &Path, settings: &Settings) {
-    let home = resolved(parent(config));
+    let home = resolve_path(parent_dir(config));
     let tls = home.join("tls");
     // Keys and secrets elsewhere may be shared with other services on purpose.
-    let is_at_home = |path: &PathBuf| [&*home, &*tls].contains(&parent(&resolved(path)));
+    let is_at_home = |path: &PathBuf| [&*home, &*tls].contains(&parent_dir(&resolve_path(path)));
 
-    let database = settings.database();
-    for path in [&settings.identity_file, &database].into_iter().flat_map(|path| with_companions(path)) {
-        if let Some(mode) = apply(&path, GROUP_AND_OTHERS).filter(|mode| mode & OTHERS == 0) {
+    let database = settings.database_file();
+    for path in [&settings.identity_file, &database].into_iter().flat_map(|path| with_sidecar_files(path)) {
+        if let Some(mode) = apply(&path, GROUP_AND_OTHERS).filter(|mode| mode & OTHERS_BITS == 0) {
             tracing::warn!(
                 path = %path.display(),
                 mode = format!("{mode:03o}"),
@@ -40,7 +42,7 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
         settings.acme_account_file(),
         settings.acme_certificate_file(),
         database.with_extension("lock"),
-        home.join(link::FILE),
+        home.join(link::KEY_FILE),
     ];
     let is_secret = |option: &str| SECRET_OPTIONS.iter().any(|end| option.ends_with(end));
     let secrets = node_files(config, settings).into_iter().filter(|part| is_secret(&part.name)).map(|part| part.path);
@@ -50,28 +52,28 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
         .partition(is_at_home);
     let keys = [settings.tls_key.clone(), settings.tls_cert.with_file_name("ca.key")];
     let own_keys = keys.into_iter().chain(settings.users_file.clone()).filter(is_at_home);
-    for path in state.into_iter().chain(own_secrets).chain(own_keys).flat_map(|path| with_companions(&path)) {
+    for path in state.into_iter().chain(own_secrets).chain(own_keys).flat_map(|path| with_sidecar_files(&path)) {
         apply(&path, GROUP_AND_OTHERS);
     }
     for path in other_secrets.iter().filter(|path| would_be_refused(path)) {
-        apply(path, OTHERS);
+        apply(path, OTHERS_BITS);
     }
     // The node's directory is often the root of a volume. If that changed, the kubelet would widen all modes again.
-    for directory in [resolved(&settings.data_dir), tls].iter().filter(|directory| **directory != home) {
+    for directory in [resolve_path(&settings.data_dir), tls].iter().filter(|directory| **directory != home) {
         apply(directory, SHARED_WRITE);
     }
 }
 
 /// Removes the `excess` permissions. Returns the mode of a file that keeps them.
 fn apply(path: &Path, excess: u32) -> Option<u32> {
-    match restrict(path, excess) {
-        Ok(Restriction::Unchanged) => None,
-        Ok(Restriction::Tightened { from, to }) => {
+    match restrict_permissions(path, excess) {
+        Ok(RestrictOutcome::Unchanged) => None,
+        Ok(RestrictOutcome::Tightened { from, to }) => {
             let (from, to) = (format!("{from:03o}"), format!("{to:03o}"));
             tracing::warn!(path = %path.display(), from, to, "removed access for other users");
             None
         }
-        Ok(Restriction::NotOwned { mode }) => Some(mode),
+        Ok(RestrictOutcome::NotOwned { mode }) => Some(mode),
         Err(problem) => {
             tracing::warn!(path = %path.display(), %problem, "cannot restrict access to a private file");
             None
@@ -86,24 +88,24 @@ fn would_be_refused(path: &Path) -> bool {
 }
 
 /// The file, followed by its journals and copies. SQLite keeps them next to the target of a symbolic link.
-fn with_companions(path: &Path) -> Vec<PathBuf> {
-    let path = resolved(path);
+fn with_sidecar_files(path: &Path) -> Vec<PathBuf> {
+    let path = resolve_path(path);
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let is_companion = |entry: &fs::DirEntry| {
         let other = entry.file_name().to_string_lossy().into_owned();
         let is_named =
-            other.strip_prefix(&name).is_some_and(|rest| COMPANIONS.iter().any(|end| rest.starts_with(end)));
+            other.strip_prefix(&name).is_some_and(|rest| SIDECAR_SUFFIXES.iter().any(|end| rest.starts_with(end)));
         is_named && entry.file_type().is_ok_and(|kind| kind.is_file())
     };
-    let entries = fs::read_dir(parent(&path)).into_iter().flatten().flatten();
+    let entries = fs::read_dir(parent_dir(&path)).into_iter().flatten().flatten();
     let companions = entries.filter(is_companion).map(|entry| entry.path());
     [path.clone()].into_iter().chain(companions).collect()
 }
 
-fn resolved(path: &Path) -> PathBuf {
+fn resolve_path(path: &Path) -> PathBuf {
     fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
-fn parent(path: &Path) -> &Path {
+fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -12,16 +12,18 @@ use tokio::signal::unix::Signal;
 
 use self::process::{Process, SetupEnd, Signals};
 use super::locate::{self, ServeTarget};
-use super::{Failure, identity, init, variable};
+use super::{Failure, env_var, identity, init};
 use symbolon_server::cluster::join;
 use symbolon_server::config::Settings;
 use symbolon_server::net::listeners::Listeners;
 use symbolon_server::net::server::DRAIN_TIMEOUT;
 use symbolon_server::runtime::handle::Handle;
-use symbolon_server::runtime::node::{Node, Reloader, cluster, knows_its_peers, production, users};
+use symbolon_server::runtime::node::{
+    Node, Reloader, knows_its_peers, load_cluster_file, load_users, production_ports,
+};
 use symbolon_server::runtime::systemd::ServiceManager;
 use symbolon_server::runtime::task;
-use symbolon_server::setup::first_start::{self, CONFIG, NodeDirectory, PendingSetup};
+use symbolon_server::setup::first_start::{self, CONFIG_FILE, NodeDirectory, PendingSetup};
 use symbolon_server::telemetry::LogLevel;
 
 /// The variable that holds an invitation.
@@ -58,14 +60,14 @@ pub(super) struct ServeArgs {
 }
 
 pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
-    let invitation = args.join.or_else(|| variable(JOIN_VARIABLE));
+    let invitation = args.join.or_else(|| env_var(JOIN_VARIABLE));
     let (config, setup) = match locate::serve_target(args.config, args.dir)? {
         ServeTarget::File(config) => (config, None),
-        ServeTarget::Directory(dir) => (dir.join(CONFIG), pending_setup(&dir, args.listen)?),
+        ServeTarget::Directory(dir) => (dir.join(CONFIG_FILE), pending_setup(&dir, args.listen)?),
     };
     let Some(setup) = setup else {
-        let settings = settings(&config)?;
-        let process = Process::begin(&settings)?;
+        let settings = load_settings(&config)?;
+        let process = Process::initialize(&settings)?;
         file_modes::tighten(&config, &settings);
         return process.serve(
             config,
@@ -75,14 +77,14 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
             invitation.as_deref(),
         );
     };
-    let mut process = Process::begin(&setup.settings)?;
+    let mut process = Process::initialize(&setup.settings)?;
     file_modes::tighten(&config, &setup.settings);
     let created = match invitation.as_deref() {
         Some(invitation) if join::is_for_pods(invitation) => {
             create_pod(&mut process, setup, &config, args.listen, invitation)?
         }
         Some(invitation) => Some(prepare_to_join(&setup, invitation).map(|()| NewNode::Invited)?),
-        None => match process.set_up(setup, &config, None)? {
+        None => match process.run_setup(setup, &config, None)? {
             Some(SetupEnd::Completed(listeners)) => Some(NewNode::SetUp(listeners)),
             Some(SetupEnd::MemberFound(_)) | None => None,
         },
@@ -92,7 +94,7 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
         Some(NewNode::Invited) => (None, invitation),
         None => return Ok(()),
     };
-    let settings = identity::with_identity_key(settings(&config)?)?;
+    let settings = identity::with_identity_key(load_settings(&config)?)?;
     process.serve(config, settings, listeners, args.accept_clock, invitation.as_deref())
 }
 
@@ -113,14 +115,14 @@ fn pending_setup(dir: &Path, listen: Option<SocketAddr>) -> Result<Option<Pendin
 }
 
 /// The settings of the node in this process. Only the environment of this process counts.
-fn settings(config: &Path) -> Result<Settings, Failure> {
+fn load_settings(config: &Path) -> Result<Settings, Failure> {
     super::settings_with_env(config, super::environment()?)
 }
 
 /// The environment variables for a node in this directory. `listen` is added for a new node, unless a variable sets that address.
 fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, String)>, Failure> {
     let mut environment = super::environment()?;
-    if let Some(listen) = listen.filter(|_| !dir.join(CONFIG).exists())
+    if let Some(listen) = listen.filter(|_| !dir.join(CONFIG_FILE).exists())
         && environment.iter().all(|(name, _)| name != LISTEN_VARIABLE)
     {
         environment.push((LISTEN_VARIABLE.to_owned(), listen.to_string()));
@@ -131,10 +133,10 @@ fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, St
 /// Creates the files of a joining node, as `init --join` does.
 fn prepare_to_join(setup: &PendingSetup, invitation: &str) -> Result<(), Failure> {
     let invalid = "--join: invalid invitation: run `symbolon node invite` on a member to create one";
-    let member = join::member(invitation).ok_or_else(|| Failure::Usage(invalid.to_owned()))?;
+    let member = join::inviter_origin(invitation).ok_or_else(|| Failure::Usage(invalid.to_owned()))?;
     let (cluster, issuer) =
         init::fetch_cluster_info(&member).map_err(|problem| Failure::Failed(format!("--join: {problem}")))?;
-    setup.join(&cluster, &issuer, invitation).map_err(Failure::Failed)
+    setup.create_joining_node(&cluster, &issuer, invitation).map_err(Failure::Failed)
 }
 
 /// Creates the node of a pod with an empty volume; `None` if the process has to end. Until a member responds, the first
@@ -146,9 +148,9 @@ fn create_pod(
     listen: Option<SocketAddr>,
     join_string: &str,
 ) -> Result<Option<NewNode>, Failure> {
-    let service = pod::service(join_string)?;
-    let end = if !pod::is_first(&setup.settings) {
-        process.wait(&setup.settings, pod::wait_for_member(&service))?.map(SetupEnd::MemberFound)
+    let service = pod::parse_service(join_string)?;
+    let end = if !pod::is_first_pod(&setup.settings) {
+        process.run_while_joining(&setup.settings, pod::wait_for_member(&service))?.map(SetupEnd::MemberFound)
     } else {
         match process.runtime.block_on(service.find_member(0)) {
             Ok(member) => Some(SetupEnd::MemberFound(member)),
@@ -157,7 +159,7 @@ fn create_pod(
                     problem,
                     "no member is reachable and this is the first pod, so it is waiting for setup"
                 );
-                process.set_up(setup, config, Some(&service))?
+                process.run_setup(setup, config, Some(&service))?
             }
         }
     };
@@ -169,7 +171,7 @@ fn create_pod(
     tracing::info!(member = member.origin, "found an existing cluster; joining it");
     // A restore or the setup form may have created a node during the wait.
     if let Some(setup) = pending_setup(config.parent().unwrap_or(config), listen)? {
-        setup.join(&member.cluster, &member.issuer, join_string).map_err(Failure::Failed)?;
+        setup.create_joining_node(&member.cluster, &member.issuer, join_string).map_err(Failure::Failed)?;
     }
     Ok(Some(NewNode::Invited))
 }
@@ -185,12 +187,12 @@ impl Process {
     ) -> Result<(), Failure> {
         settings.socket = self.socket.take();
         // A node with a database was a member before, or began a cluster.
-        let has_served = settings.database().exists();
+        let has_served = settings.database_file().exists();
         match invitation {
             _ if has_served => {}
             Some(join_string) if join::is_for_pods(join_string) && !knows_its_peers(&settings) => {
-                let service = pod::service(join_string)?;
-                if self.wait(&settings, pod::join_cluster(&settings, &service))?.is_none() {
+                let service = pod::parse_service(join_string)?;
+                if self.run_while_joining(&settings, pod::join_cluster(&settings, &service))?.is_none() {
                     return Ok(());
                 }
                 join::remove_invitation(&settings).map_err(Failure::Failed)?;
@@ -200,7 +202,7 @@ impl Process {
         if !has_served && knows_its_peers(&settings) {
             // Joining may have added the cluster's ACME options to the file.
             let Settings { identity_key, socket, .. } = settings;
-            settings = self::settings(&config)?;
+            settings = self::load_settings(&config)?;
             (settings.identity_key, settings.socket) = (identity_key, socket);
         }
         let signals = self.take_signals()?;
@@ -245,8 +247,8 @@ async fn join_if_invited(settings: &Settings, given: Option<&str>) -> Result<(),
 /// Refuses a node that was made to join and has lost its invitation, for example when its files were moved: `init`
 /// gives every other node a cluster key or users.
 fn require_cluster_or_users(settings: &Settings) -> Result<(), String> {
-    let knows_cluster = settings.peers_file().exists() || !matches!(cluster(settings), Ok(None));
-    if knows_cluster || !users(settings).is_ok_and(|users| users.is_empty()) {
+    let knows_cluster = settings.peers_file().exists() || !matches!(load_cluster_file(settings), Ok(None));
+    if knows_cluster || !load_users(settings).is_ok_and(|users| users.is_empty()) {
         return Ok(());
     }
     Err(format!(
@@ -286,7 +288,7 @@ async fn serve(
     start: StartOptions,
     Signals { terminate, interrupt, hangup }: Signals,
 ) -> Result<(), Box<dyn std::error::Error>> {
-    let node = Node::start_at(start.listeners, &settings, production(&settings)?).await?;
+    let node = Node::start_with_sockets(start.listeners, &settings, production_ports(&settings)?).await?;
     let id = node.handle.view().identity.node;
     tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, "listening");
     if start.is_invited_late {
@@ -297,17 +299,17 @@ async fn serve(
         tracing::warn!("--accept-clock: accepted the system clock as correct");
     }
     let manager = source.manager.clone();
-    manager.ready();
-    let following = task::spawn(manager.clone().follow(node.handle.clone()));
+    manager.notify_ready();
+    let following = task::spawn(manager.clone().report_status_changes(node.handle.clone()));
     let shutdown =
         ShutdownSignals { terminate, interrupt, drain: settings.drain, handle: node.handle.clone(), manager };
     let reloads = task::spawn(source.reload_loop(hangup, node.reloader(settings)));
-    let stop = node.stopper();
+    let stop = node.stop_sender();
     let signals = task::spawn(async move {
         shutdown.wait().await;
         stop.send_replace(true);
     });
-    let outcome = node.ended().await;
+    let outcome = node.wait_until_stopped().await;
     for task in [signals, reloads, following] {
         task.abort();
     }
@@ -330,13 +332,13 @@ impl ShutdownSignals {
     async fn wait(mut self) {
         tokio::select! {
             _ = self.interrupt.recv() => {
-                self.manager.stopping(DRAIN_TIMEOUT);
+                self.manager.notify_stopping(DRAIN_TIMEOUT);
                 return tracing::info!("SIGINT: stopping");
             }
             _ = self.terminate.recv() => {}
         }
-        self.manager.stopping(self.drain + DRAIN_TIMEOUT);
-        self.handle.leave();
+        self.manager.notify_stopping(self.drain + DRAIN_TIMEOUT);
+        self.handle.begin_drain();
         tracing::info!(drain_s = self.drain.as_secs(), "SIGTERM: stopping");
         tokio::select! {
             () = tokio::time::sleep(self.drain) => {}
@@ -362,7 +364,7 @@ impl ConfigSource {
                     Some(()) => self.handle_sighup(&mut reloader).await,
                     None => return,
                 },
-                renewed = reloader.renewed(CERTIFICATE_INTERVAL) => match renewed {
+                renewed = reloader.reload_on_renewal(CERTIFICATE_INTERVAL) => match renewed {
                     Ok(()) => tracing::info!("loaded the new TLS certificate"),
                     Err(problem) => {
                         tracing::warn!(%problem, "cannot load the new TLS certificate; keeping the previous one");
@@ -373,9 +375,9 @@ impl ConfigSource {
     }
 
     async fn handle_sighup(&self, reloader: &mut Reloader) {
-        self.manager.reloading();
+        self.manager.notify_reloading();
         let outcome = self.reload(reloader).await;
-        self.manager.ready();
+        self.manager.notify_ready();
         match outcome {
             Ok(()) => tracing::info!("SIGHUP: configuration and certificates were reloaded"),
             Err(problems) => problems
@@ -385,7 +387,7 @@ impl ConfigSource {
     }
 
     async fn reload(&self, reloader: &mut Reloader) -> Result<(), String> {
-        let new = settings(&self.config).map_err(|failure| failure.message().to_owned())?;
+        let new = load_settings(&self.config).map_err(|failure| failure.message().to_owned())?;
         file_modes::tighten(&self.config, &new);
         let kept = reloader.reload(&new).await.map_err(|e| e.to_string())?;
         self.log_level.set(&new.log_level);

@@ -10,8 +10,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
 use super::pod;
-use crate::cli::{Failure, locate, print, variable};
-use symbolon_server::cluster::new_pod::{HealthServer, Member, PodService};
+use crate::cli::{Failure, env_var, locate, print};
+use symbolon_server::cluster::new_pod::{HealthServer, MemberPod, PodService};
 use symbolon_server::config::Settings;
 use symbolon_server::http::SetupResponder;
 use symbolon_server::net::listeners::Listeners;
@@ -48,17 +48,17 @@ pub(super) enum SetupEnd {
     /// The form created the node, which is served next on these sockets.
     Completed(Listeners),
     /// A cluster already exists.
-    MemberFound(Member),
+    MemberFound(MemberPod),
 }
 
 impl Signals {
-    pub(super) fn begin(runtime: &Runtime) -> Result<Signals, Failure> {
+    pub(super) fn install(runtime: &Runtime) -> Result<Signals, Failure> {
         let _inside = runtime.enter();
-        let hear = |kind| {
+        let listen_for = |kind| {
             signal(kind).map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))
         };
-        let (terminate, interrupt) = (hear(SignalKind::terminate())?, hear(SignalKind::interrupt())?);
-        Ok(Signals { terminate, interrupt, hangup: hear(SignalKind::hangup())? })
+        let (terminate, interrupt) = (listen_for(SignalKind::terminate())?, listen_for(SignalKind::interrupt())?);
+        Ok(Signals { terminate, interrupt, hangup: listen_for(SignalKind::hangup())? })
     }
 
     /// Runs `work`; `None` if a signal stops the process first.
@@ -77,19 +77,19 @@ impl Signals {
 }
 
 impl Process {
-    pub(super) fn begin(settings: &Settings) -> Result<Process, Failure> {
+    pub(super) fn initialize(settings: &Settings) -> Result<Process, Failure> {
         let log_level = telemetry::start_logging(&settings.log_level, settings.log_json);
         settings.notices.iter().for_each(|notice| tracing::warn!("{notice}"));
         settings.plaintext_warnings().for_each(|warning| tracing::warn!("{warning}"));
         let socket = opened_socket(settings).map_err(Failure::Usage)?;
-        let manager = ServiceManager::at(variable("NOTIFY_SOCKET").as_deref())
+        let manager = ServiceManager::from_address(env_var("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
         Ok(Process { runtime: new_runtime(settings)?, log_level, signals: None, manager, socket })
     }
 
     /// Serves the setup page of a new node; `None` if the process has to end. With a `service`, the page closes as soon
     /// as a member responds there, because completing the setup would then create a second cluster.
-    pub(super) fn set_up(
+    pub(super) fn run_setup(
         &mut self,
         mut vacant: PendingSetup,
         config: &Path,
@@ -101,8 +101,8 @@ impl Process {
         let end = self.runtime.block_on(async {
             let open =
                 vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
-            announce(&open, config.parent().unwrap_or(config))?;
-            self.manager.waiting();
+            print_setup_link(&open, config.parent().unwrap_or(config))?;
+            self.manager.notify_awaiting_setup();
             let member = async {
                 match service {
                     Some(service) => pod::wait_for_member(service).await,
@@ -112,7 +112,7 @@ impl Process {
             let end = async {
                 tokio::select! {
                     biased;
-                    listeners = open.made() => SetupEnd::Completed(listeners),
+                    listeners = open.wait_for_setup() => SetupEnd::Completed(listeners),
                     member = member => SetupEnd::MemberFound(member),
                 }
             };
@@ -122,7 +122,7 @@ impl Process {
             // Dropping the runtime closes the page's sockets, waits for a form that is being processed, and unlocks the
             // directory.
             let runtime = new_runtime(&settings)?;
-            signals = Signals::begin(&runtime)?;
+            signals = Signals::install(&runtime)?;
             self.runtime = runtime;
         }
         self.signals = Some(signals);
@@ -130,7 +130,7 @@ impl Process {
     }
 
     /// Runs `work` while health checks report that the node is waiting to join; `None` if the process has to end.
-    pub(super) fn wait<T>(
+    pub(super) fn run_while_joining<T>(
         &mut self,
         settings: &Settings,
         work: impl Future<Output = T>,
@@ -150,7 +150,7 @@ impl Process {
 
     /// The signal handlers, which are installed on first use.
     pub(super) fn take_signals(&mut self) -> Result<Signals, Failure> {
-        self.signals.take().map_or_else(|| Signals::begin(&self.runtime), Ok)
+        self.signals.take().map_or_else(|| Signals::install(&self.runtime), Ok)
     }
 }
 
@@ -165,7 +165,7 @@ fn new_runtime(settings: &Settings) -> Result<Runtime, Failure> {
 }
 
 /// Prints the link to the setup page, and logs it too, for operators who see only the log.
-fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
+fn print_setup_link(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
     let (dir, link, another) = (dir.display(), &*open.link, locate::command_for_link(dir));
     let elsewhere = match &open.here {
         Some(here) => format!("If that address does not point to this host yet, replace it with {here}.\n"),
@@ -190,7 +190,7 @@ fn announce(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
 
 /// The socket of http.listen, if the service manager opened it.
 fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
-    let Some(socket) = systemd::socket()? else { return Ok(None) };
+    let Some(socket) = systemd::take_activated_socket()? else { return Ok(None) };
     let address = socket
         .local_addr()
         .map_err(|problem| format!("cannot read the address of the service manager's socket: {problem}"))?;

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use hyper::header::HeaderValue;
 use symbolon_core::apps::forward_auth::{
-    Callback, CallbackResult, Check, CheckPath, Headers, SignOutAtSite, Verdict,
+    Callback, CallbackResult, CheckPath, ForwardAuthCheck, Headers, ProxyVerdict, SignOutAtSite,
 };
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::state::{AppOrigin, Client, SiteOrigin, normalized_origin};
@@ -28,8 +28,9 @@ static FLOW: LazyLock<Flow> = LazyLock::new(|| {
 
 /// The callback's query, the cookie of that sign-in, and the resulting cookie of the site.
 static SIGN_IN: LazyLock<[String; 3]> = LazyLock::new(|| {
-    let verdict = answer(FLOW.world.decide(&Check { app: "home".into(), headers: headers(PAGE.as_bytes()) }));
-    let Some(Verdict::SignIn(pending, location)) = verdict else { panic!("{verdict:?}") };
+    let verdict =
+        answer(FLOW.world.decide(&ForwardAuthCheck { app: "home".into(), headers: headers(PAGE.as_bytes()) }));
+    let Some(ProxyVerdict::SignIn(pending, location)) = verdict else { panic!("{verdict:?}") };
     let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
     let back = answer(FLOW.world.decide(&Authorize::new(&query(&location), Some(FLOW.cookie.clone().into()))));
     let Some(Authorization::Back(back)) = back else { panic!("{back:?}") };
@@ -62,14 +63,14 @@ pub fn request(data: &[u8]) -> bool {
         return true;
     };
     let forwarded = path.forwarded(headers(lines).iter()).collect();
-    match answer(FLOW.world.decide(&Check { app: path.app.into_owned(), headers: forwarded })) {
-        Some(Verdict::Session(user)) => assert!(user.user == "eva" && text.contains(&SIGN_IN[2])),
-        Some(Verdict::SignIn(cookie, location)) => {
+    match answer(FLOW.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded })) {
+        Some(ProxyVerdict::Session(user)) => assert!(user.user == "eva" && text.contains(&SIGN_IN[2])),
+        Some(ProxyVerdict::SignIn(cookie, location)) => {
             assert!(location.starts_with(&format!("{ISSUER}/authorize?")));
             assert!(cookie.name.len() + cookie.value.len() + location.len() < 3800);
             assert!(cookie.value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)));
         }
-        Some(Verdict::AppPassword(..)) => panic!("no app password exists"),
+        Some(ProxyVerdict::AppPassword(..)) => panic!("no app password exists"),
         _ => return false,
     }
     true

@@ -8,9 +8,9 @@ use symbolon_server::directory::kerberos::Keytab;
 pub fn token(bytes: &[u8]) -> bool {
     let Ok(token) = NegotiateToken::parse(bytes) else { return false };
     let forwarded = NegotiateToken::parse(&token.for_acceptor()).expect("the acceptor's token is well-formed");
-    assert_eq!(forwarded.authenticator(), token.authenticator());
+    assert_eq!(forwarded.authenticator_hash(), token.authenticator_hash());
     assert_eq!(forwarded.for_acceptor(), token.for_acceptor());
-    assert!(token.reply(b"output").ends_with(b"output"));
+    assert!(token.response_token(b"output").ends_with(b"output"));
     true
 }
 

@@ -1,6 +1,6 @@
 //! Keycloak's realm exports.
 
-use symbolon_import::{File, MAX_ERRORS, keycloak};
+use symbolon_import::{InputFile, MAX_ERRORS, keycloak};
 
 const REALM: &str = r#"{"realm": "demo", "enabled": true,
   "roles": {"realm": [{"name": "a", "composites": {"realm": ["a", "b"], "client": {"wiki": ["c"]}}}]},
@@ -17,7 +17,7 @@ const REALM: &str = r#"{"realm": "demo", "enabled": true,
 
 /// Every group that a user names is listed, no masked secret is imported, and a user who needs a link has no password.
 pub fn realm(data: &[u8]) -> bool {
-    let records = match keycloak::read(&[File { name: "realm.json".into(), bytes: data.to_vec().into() }]) {
+    let records = match keycloak::read(&[InputFile { name: "realm.json".into(), bytes: data.to_vec().into() }]) {
         Ok(source) => source.records,
         Err(errors) => {
             assert!((1..=MAX_ERRORS).contains(&errors.len()));

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use symbolon_core::apps::ldap::{AppNames, Dn, LdapIndex, Search, Step, Tree};
+use symbolon_core::apps::ldap::{AppNames, Dn, LdapIndex, Search, SearchStep, Tree};
 use symbolon_server::ldap::request::{Operation, decode, message_len};
 
 use super::provider::oauth_fixture::ldap::Directory;
@@ -27,9 +27,9 @@ pub fn request(bytes: &[u8]) -> bool {
             let mut count = 0;
             loop {
                 match search.step() {
-                    Step::Continue => {}
-                    Step::Entry(_) => count += 1,
-                    Step::Done(..) => break,
+                    SearchStep::Continue => {}
+                    SearchStep::Entry(_) => count += 1,
+                    SearchStep::Done(..) => break,
                 }
             }
             assert!(request.size_limit == 0 || count <= request.size_limit);
@@ -77,7 +77,7 @@ pub fn requests() -> Vec<Vec<u8>> {
 pub fn dn(bytes: &[u8]) -> bool {
     let Some(dn) = str::from_utf8(bytes).ok().and_then(Dn::parse) else { return false };
     if let Dn::InApp(app, place) = &dn {
-        let written = AppNames::of(app).dn(place);
+        let written = AppNames::for_app(app).dn(place);
         let is_too_long = written.len() > symbolon_core::config::MAX_LDAP_DN_BYTES;
         assert!(is_too_long || Dn::parse(&written).as_ref() == Some(&dn), "{written}");
     }

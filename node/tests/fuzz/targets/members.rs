@@ -124,7 +124,7 @@ fn client() -> Client {
 }
 
 pub fn members() -> Vec<Vec<u8>> {
-    let former = Some(FormerSecret { hash: [2; 32], until: Wall(9) });
+    let former = Some(PreviousSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
     let (sub, created, delivery) = (Sub([8; 16]), Wall(7), InvitationDelivery::Failed);
     let crew = Some(["crew".to_owned()].into());
@@ -331,7 +331,7 @@ fn api_token(sub: Sub) -> ApiToken {
 /// An accepted value survives a round trip through JSON.
 pub fn plain(data: &[u8]) -> bool {
     let Some((kind, text)) = data.split_first() else { return false };
-    let Some((_, kind)) = CollectionInfo::plain().nth(usize::from(*kind)) else { return false };
+    let Some((_, kind)) = CollectionInfo::crud_collections().nth(usize::from(*kind)) else { return false };
     let Some(value) = serde_json::from_slice(text).ok().and_then(|json| (kind.parse)(json).ok()) else {
         return false;
     };
@@ -342,7 +342,7 @@ pub fn plain(data: &[u8]) -> bool {
 }
 
 pub fn plain_members() -> Vec<Vec<u8>> {
-    let samples = CollectionInfo::plain().map(|(_, kind)| (kind.sample)(1).to_string());
+    let samples = CollectionInfo::crud_collections().map(|(_, kind)| (kind.sample)(1).to_string());
     samples.zip(0_u8..).map(|(sample, kind)| [&[kind], sample.as_bytes()].concat()).collect()
 }
 
@@ -384,14 +384,15 @@ pub fn statement(data: &[u8]) -> bool {
     let written = read.to_bytes();
     assert_eq!(Statement::from_bytes(&written).as_ref(), Some(&read));
     let (id, value) = read.entry();
-    assert_eq!(Statement::of_entry(id.id, &value).as_ref(), Some(&read));
+    assert_eq!(Statement::from_entry(id.id, &value).as_ref(), Some(&read));
     let key = cluster.key.public();
     let is_signed = read.is_signed(&cluster.crypto, &key);
     assert_eq!(is_signed, read.is_signed(&production(), &key), "both providers judge alike");
     let own = cluster.statements();
     assert_eq!(is_signed, own.contains(&read), "nobody else has a key");
     let all = own.iter().chain([&read]).cloned().collect::<Vec<_>>();
-    let members = |said: &[Statement]| Roster::of(key, said, &cluster.crypto).members().collect::<Vec<_>>();
+    let members =
+        |said: &[Statement]| Roster::from_statements(key, said, &cluster.crypto).members().collect::<Vec<_>>();
     assert_eq!(members(&own), members(&all), "what nobody signed makes no member, and puts nobody out");
     is_signed
 }
@@ -414,7 +415,7 @@ pub fn welcome(data: &[u8]) -> bool {
     let Ok(JoinResponse { file, peers, .. }) = JoinResponse::open(&answer, settings, invitation, newcomer) else {
         return false;
     };
-    let roster = Roster::of(file.key, &file.statements, crypto);
+    let roster = Roster::from_statements(file.key, &file.statements, crypto);
     assert!(roster.is_member(newcomer.node()) && peers.iter().all(|peer| roster.is_member(peer.node)));
     true
 }

@@ -3,14 +3,14 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
-use symbolon_import::{File, MAX_ERRORS, Parsed};
+use symbolon_import::{InputFile, MAX_ERRORS, ParseResult};
 
-fn file(bytes: &[u8]) -> File {
-    File { name: "file".to_owned(), bytes: bytes.to_vec().into() }
+fn file(bytes: &[u8]) -> InputFile {
+    InputFile { name: "file".to_owned(), bytes: bytes.to_vec().into() }
 }
 
 /// A reader returns either errors with a location, or records that list every group and app that they name.
-fn check(parsed: Parsed) -> bool {
+fn check(parsed: ParseResult) -> bool {
     let records = match parsed {
         Ok(source) => source.records,
         Err(errors) => {

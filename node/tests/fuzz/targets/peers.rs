@@ -19,7 +19,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
 use symbolon_core::wire::message::{self, Body, DeltaPart, Message, WireEntry};
 use symbolon_core::wire::record::{self, MAX_RECORD_BYTES};
-use symbolon_core::wire::row::{self, Meta};
+use symbolon_core::wire::row::{self, MetaRow};
 use symbolon_core::wire::{WireFault, packet, query};
 use symbolon_server::crypto::provider::production;
 
@@ -70,24 +70,24 @@ pub fn packets() -> Vec<Vec<u8>> {
 
 /// A decoded message survives a round trip as a packet does, and is within its bounds.
 pub fn message(data: &[u8]) -> bool {
-    if let Ok(ids) = message::decode_wrapping_question(data) {
-        let written = message::encode_wrapping_question(&ids);
-        assert_eq!(message::decode_wrapping_question(&written), Ok(ids));
+    if let Ok(ids) = message::decode_wrapping_key_request(data) {
+        let written = message::encode_wrapping_key_request(&ids);
+        assert_eq!(message::decode_wrapping_key_request(&written), Ok(ids));
         return true;
     }
-    if let Ok(keys) = message::decode_wrapping_answer(data) {
-        let written = message::encode_wrapping_answer(&keys.iter().collect::<Vec<_>>());
-        assert_eq!(message::decode_wrapping_answer(&written), Ok(keys));
+    if let Ok(keys) = message::decode_wrapping_key_response(data) {
+        let written = message::encode_wrapping_key_response(&keys.iter().collect::<Vec<_>>());
+        assert_eq!(message::decode_wrapping_key_response(&written), Ok(keys));
         return true;
     }
-    if let Ok((kind, question)) = query::decode_question(data) {
-        let written = query::encode_question(&kind, &question);
-        assert_eq!(query::decode_question(&written), Ok((kind, question)));
+    if let Ok((kind, question)) = query::decode_request(data) {
+        let written = query::encode_request(&kind, &question);
+        assert_eq!(query::decode_request(&written), Ok((kind, question)));
         return true;
     }
-    if let Ok((nonce, answer)) = query::decode_answer(data) {
-        let written = query::encode_answer(&nonce, answer.as_deref().map_err(String::as_str));
-        assert_eq!(query::decode_answer(&written), Ok((nonce, answer)));
+    if let Ok((nonce, answer)) = query::decode_response(data) {
+        let written = query::encode_response(&nonce, answer.as_deref().map_err(String::as_str));
+        assert_eq!(query::decode_response(&written), Ok((nonce, answer)));
         return true;
     }
     let Ok(body) = message::decode(data) else { return false };
@@ -109,12 +109,12 @@ pub fn messages() -> Vec<Vec<u8>> {
         is_clock_unproven: false,
     };
     let bodies = [Body::Message(Box::new(quiet)), Body::Message(Box::new(full)), Body::Refusal(refusal)];
-    let ids = message::encode_wrapping_question(&[WrappingKeyId([7; 16])]);
-    let keys = message::encode_wrapping_answer(&[&[8; 32].into()]);
+    let ids = message::encode_wrapping_key_request(&[WrappingKeyId([7; 16])]);
+    let keys = message::encode_wrapping_key_response(&[&[8; 32].into()]);
     let queries = [
-        query::encode_question("certificate", b"{}"),
-        query::encode_answer(&[1; 16], Ok(b"{}")),
-        query::encode_answer(&[1; 16], Err("no")),
+        query::encode_request("certificate", b"{}"),
+        query::encode_response(&[1; 16], Ok(b"{}")),
+        query::encode_response(&[1; 16], Err("no")),
     ];
     bodies.iter().map(message::encode).chain([ids, keys]).chain(queries).collect()
 }
@@ -142,18 +142,18 @@ pub fn records() -> Vec<Vec<u8>> {
 pub fn row(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     match kind {
-        0 => round_trips(bytes, row::read_cell_row, row::cell),
-        1 => round_trips(bytes, row::read_meta, row::meta),
-        2 => round_trips(bytes, row::read_mark, |(seq, signed)| row::mark(*seq, *signed)),
-        3 => round_trips(bytes, row::read_pinned, row::pinned),
-        4 => round_trips(bytes, row::read_record, row::record),
-        5 => round_trips(bytes, row::read_statement, |statement| row::statement(statement)),
+        0 => round_trips(bytes, row::read_cell_row, row::encode_cell),
+        1 => round_trips(bytes, row::read_meta, row::encode_meta),
+        2 => round_trips(bytes, row::read_mark, |(seq, signed)| row::encode_mark(*seq, *signed)),
+        3 => round_trips(bytes, row::read_pinned, row::encode_pinned),
+        4 => round_trips(bytes, row::read_record, row::encode_record),
+        5 => round_trips(bytes, row::read_statement, |statement| row::encode_statement(statement)),
         6 => round_trips(bytes, row::read_cell_key, row::cell_key),
         7 => round_trips(bytes, row::read_mark_key, |replica| row::mark_key(*replica)),
         8 => {
             let Some((key, value)) = bytes.split_first_chunk::<25>() else { return false };
             let read = |bytes: &[u8]| row::read_entry(key, bytes);
-            round_trips(value, read, |(_, _, expiry, value)| row::entry(*expiry, value))
+            round_trips(value, read, |(_, _, expiry, value)| row::encode_entry(*expiry, value))
         }
         _ => false,
     }
@@ -170,20 +170,20 @@ fn round_trips<T: PartialEq + Debug>(
 }
 
 pub fn rows() -> Vec<Vec<u8>> {
-    let meta = Meta { incarnation: Incarnation(4), floor: vec![(replica(1), 3)], ..Meta::default() };
+    let meta = MetaRow { incarnation: Incarnation(4), floor: vec![(replica(1), 3)], ..MetaRow::default() };
     let key = PEERS.alice[0].signing.public();
     let pinned = PinnedPeer::new(NodeId(node_id(&key)), key, Box::new([6; 1184]), "https://n1");
     let entry = EntryId::new(EntryKind::SESSION, [1; 16]);
     let rows = [
-        row::cell(&cell()),
-        row::meta(&meta),
-        row::mark(3, Some((4, [5; 64]))),
-        row::pinned(&pinned),
-        row::record(&signed_record()),
-        row::statement(b"said"),
+        row::encode_cell(&cell()),
+        row::encode_meta(&meta),
+        row::encode_mark(3, Some((4, [5; 64]))),
+        row::encode_pinned(&pinned),
+        row::encode_record(&signed_record()),
+        row::encode_statement(b"said"),
         row::cell_key(&CellId::of::<Client>("shop")),
         row::mark_key(replica(1)),
-        [row::entry_key(entry), row::entry(Wall(9), &EntryValue::new(b"value"))].concat(),
+        [row::entry_key(entry), row::encode_entry(Wall(9), &EntryValue::new(b"value"))].concat(),
     ];
     rows.into_iter().zip(0_u8..).map(|(row, kind)| [&[kind], &row[..]].concat()).collect()
 }
@@ -259,7 +259,7 @@ fn full_message() -> Message {
         your_record: 8,
         arrivals: vec![
             arrival(EntryKind::SESSION, EntryValue::default()),
-            arrival(EntryKind::CUTOFF, CutoffVector::one(replica(1), 3).write()),
+            arrival(EntryKind::CUTOFF, CutoffVector::singleton(replica(1), 3).write()),
         ],
         kinds: 0b1110,
         expiring: Digest([7; 16]),

@@ -11,10 +11,10 @@ pub fn configuration(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     match config::parse(Path::new("symbolon.toml"), text, []) {
         Ok(settings) => {
-            let told = settings.replica(Vec::new(), None);
+            let told = settings.replica_config(Vec::new(), None);
             assert!(!told.issuer.is_empty() && !told.address.is_empty());
-            let (same, changed) = settings.reloaded(&settings);
-            assert_eq!((changed.len(), same.replica(Vec::new(), None)), (0, told), "nothing changed");
+            let (same, changed) = settings.after_reload(&settings);
+            assert_eq!((changed.len(), same.replica_config(Vec::new(), None)), (0, told), "nothing changed");
             true
         }
         Err(problems) => {

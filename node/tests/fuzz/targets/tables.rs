@@ -1,11 +1,11 @@
 //! The CSV, LDIF and htpasswd files that administrators import.
 
-use symbolon_import::{File, MAX_ERRORS, Parsed};
+use symbolon_import::{InputFile, MAX_ERRORS, ParseResult};
 
 /// A reader returns either errors with a location, or users whose groups are all listed.
-fn check(read: fn(&[File]) -> Parsed, data: &[u8]) -> bool {
+fn check(read: fn(&[InputFile]) -> ParseResult, data: &[u8]) -> bool {
     // A form feed separates files.
-    let file = |bytes: &[u8]| File { name: "file".to_owned(), bytes: bytes.to_vec().into() };
+    let file = |bytes: &[u8]| InputFile { name: "file".to_owned(), bytes: bytes.to_vec().into() };
     match read(&data.split(|byte| *byte == 0x0c).map(file).collect::<Vec<_>>()) {
         Ok(source) => {
             let is_listed = |name: &String| source.records.groups.iter().any(|group| group.name == *name);

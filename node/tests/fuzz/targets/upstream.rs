@@ -63,7 +63,7 @@ fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option
             Outcome::Work(Work::Call(call)) => {
                 let path = call.address.strip_prefix(UPSTREAM_ISSUER).and_then(|path| path.split('?').next());
                 let text = says(path.unwrap_or_default()).map(Arc::from);
-                known.learn(WorkResult::Called { address: call.address, text, is_new: true });
+                known.record_result(WorkResult::Called { address: call.address, text, is_new: true });
             }
             Outcome::Work(_) => return None,
         }

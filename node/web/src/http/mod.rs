@@ -1,4 +1,5 @@
-//! The HTTP interface: it parses requests, asks the core, and renders the answers. It has no rules of its own. Each family of routes is a file.
+//! The HTTP interface: it parses requests, passes them to the core, and renders the responses. It contains no
+//! business logic. Each group of routes has its own module.
 
 mod account;
 mod admin;
@@ -31,7 +32,7 @@ use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Request, Version};
 use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::oauth::OAuthError;
-use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_server_base::callers::TrustedProxies;
@@ -46,7 +47,7 @@ use symbolon_server_base::pki::tls::ServerTls;
 use symbolon_server_base::ports::{BlockingPool, BoxFuture, Clock, Kerberos, PodVerifier, Ports, Storage};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::runtime::task;
-use symbolon_server_base::telemetry::{Metrics, Route};
+use symbolon_server_base::telemetry::{Metrics, RouteGroup};
 use tokio::sync::watch;
 
 use self::account::sign_in_methods;
@@ -89,7 +90,7 @@ struct App {
     joining: limit::Limiter<IpAddr>,
     guesses: Arc<guesses::GuessLimits>,
     secret_checks: oauth::imported_secrets::SecretChecks,
-    rechecks: login::recheck::Rechecks,
+    rechecks: login::recheck::RecheckState,
     mailer: Mailer,
     reset_mail_limits: forgot::ResetMailLimits,
     invitation_attempts: login::invitation::InvitationAttempts,
@@ -102,17 +103,17 @@ struct App {
     /// Limits one user's changes to their own account.
     account_changes: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
-    audit_backlogs: peer::audit_repair::Backlogs,
-    handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
+    audit_backlogs: peer::audit_repair::AuditBacklogs,
+    handover: tokio::sync::Mutex<peer::audit_repair::HandoverProgress>,
     callers: Arc<TrustedProxies>,
     devices: device::DeviceLimits,
-    checks: apps::forward_auth::Checks,
+    checks: apps::forward_auth::CheckState,
     proofs: operator::OperatorReplayCache,
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
     refusals: audit_log::RefusalLimits,
     request_log: RequestLog,
-    uploads: uploads::Uploads,
+    uploads: uploads::UploadTracker,
     signing_queue: signing_queue::SigningQueue,
     counts: ops::CountCache,
     /// The replica links, whose settings decide whether peers have to prove a secret.
@@ -123,7 +124,7 @@ struct App {
     settings: Arc<LiveSettings>,
     /// The TLS configuration, with the certificate that callers see; `None` without TLS.
     tls: Option<Arc<ArcSwap<ServerTls>>>,
-    /// Asks the other members questions.
+    /// Sends queries to the other members.
     members: Arc<PeerQueryClient>,
     /// The file or variable from which this node read its issuer.
     issuer_place: IssuerLocation,
@@ -135,7 +136,7 @@ struct App {
     origin: String,
     /// The live view of the cluster in the console.
     monitor: console::ClusterMonitor,
-    /// The index for the search for people in the console.
+    /// The index for the console's user search.
     user_index: console::UserSearchIndex,
     /// The index of who uses an app.
     uses: console::AppUsageIndex,
@@ -163,7 +164,7 @@ pub struct HttpOptions {
     pub stop: watch::Receiver<bool>,
 }
 
-/// Answers requests: measures them, catches panics, and calls the router. Cheap to clone.
+/// Handles requests: measures them, catches panics, and calls the router. Cheap to clone.
 #[derive(Clone)]
 pub struct Responder {
     app: Arc<App>,
@@ -189,7 +190,7 @@ impl Responder {
             crypto: ports.crypto,
             signer,
             clock: ports.clock,
-            rechecks: login::recheck::Rechecks::new(),
+            rechecks: login::recheck::RecheckState::new(),
             mailer: Mailer::new(ports.mail, meters.clone()),
             reset_mail_limits: forgot::ResetMailLimits::new(key),
             invitation_attempts: login::invitation::InvitationAttempts::new(key),
@@ -208,17 +209,17 @@ impl Responder {
             pods: ports.pods,
             kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
             registrations: limit::Limiter::new(register::BURST, key),
-            joining: limit::Limiter::new(join::BURST, key),
+            joining: limit::Limiter::new(join::JOIN_BURST, key),
             guesses: Arc::new(guesses::GuessLimits::new(key)),
             secret_checks: oauth::imported_secrets::SecretChecks::new(key),
             callers,
             devices: device::DeviceLimits::new(key),
-            checks: apps::forward_auth::Checks::new(key),
+            checks: apps::forward_auth::CheckState::new(key),
             proofs: operator::OperatorReplayCache::default(),
-            token_failures: limit::Limiter::new(bearer::FAILURES, key),
+            token_failures: limit::Limiter::new(bearer::FAILURE_BURST, key),
             refusals: audit_log::RefusalLimits::new(key),
             request_log: RequestLog::new(key),
-            uploads: uploads::Uploads::default(),
+            uploads: uploads::UploadTracker::default(),
             signing_queue: signing_queue::SigningQueue::for_available_cores(),
             counts: ops::CountCache::default(),
             links,
@@ -251,17 +252,19 @@ impl server::Respond for Responder {
         let id = self.app.request_log.ids.generate();
         Box::pin(task::for_client(client, Some(id), async move {
             well_known::normalize_path(&self.app, &mut request);
-            let is_open_realm = keycloak::rewrite(&self.app, &mut request);
-            let realm_cors = is_open_realm.then(|| cors::CredentialedCors::of(&request));
-            let route = Route::of(request.uri().path());
+            let is_open_realm = keycloak::rewrite_realm_path(&self.app, &mut request);
+            let realm_cors = is_open_realm.then(|| cors::CredentialedCors::from_request(&request));
+            let route = RouteGroup::from_path(request.uri().path());
             let is_open = is_open_realm || cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
             let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
             let reader = (!is_check && error::accepts_html(request.headers()))
                 .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
             let mut response = match names_one_host(&request) {
-                true if is_check => catch_panic(apps::forward_auth::check(&self.app, request.into_parts().0)).await,
-                true => catch_panic(server::route(self.router.clone(), request)).await,
+                true if is_check => {
+                    catch_panic(apps::forward_auth::handle_check(&self.app, request.into_parts().0)).await
+                }
+                true => catch_panic(server::call_router(self.router.clone(), request)).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
@@ -277,15 +280,15 @@ impl server::Respond for Responder {
             }
             // Unlike a layer of the router, this also covers the errors that no handler produces.
             if is_open {
-                cors::allow(response.headers_mut());
+                cors::allow_any_origin(response.headers_mut());
             }
             if let Some(realm_cors) = realm_cors {
-                realm_cors.allow(response.headers_mut());
+                realm_cors.allow_credentials(response.headers_mut());
             }
             let now = self.app.clock.now();
-            response.headers_mut().insert(DATE, date(now.wall));
+            response.headers_mut().insert(DATE, date_header(now.wall));
             let micros = self.app.clock.micros().saturating_sub(began);
-            self.app.meters.request(route, response.status().as_u16(), micros);
+            self.app.meters.record_request(route, response.status().as_u16(), micros);
             let summary = RequestSummary { id, route, error, duration_us: micros };
             self.app.request_log.finish(summary, &mut response, now.tick);
             response
@@ -322,9 +325,9 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(apps::routes())
         .merge(admin::routes().wrap(app, |routes, app| {
             routes
-                .layer(from_fn(input::inspect))
-                .layer(from_fn_with_state(app.clone(), bearer::admit))
-                .layer(from_fn_with_state(app, operator::admit))
+                .layer(from_fn(input::flag_unexpected))
+                .layer(from_fn_with_state(app.clone(), bearer::check_api_token))
+                .layer(from_fn_with_state(app, operator::check_operator_signature))
         }))
         .merge(gossip::routes())
         .merge(
@@ -333,7 +336,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
                 .merge(query::routes())
                 .merge(kerberos::routes())
                 .merge(pod::routes())
-                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::admit))),
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::require_link_secret))),
         )
         .merge(well_known::routes().merge(console::routes()))
         .merge(ops::routes())
@@ -351,8 +354,8 @@ fn build_router(routes: Routes, app: &Arc<App>) -> Router {
         .with_state(app.clone())
 }
 
-/// RFC 9110, section 6.6.1: when an answer was made, by the node's own clock.
-fn date(now: Wall) -> HeaderValue {
+/// The `Date` header (RFC 9110, section 6.6.1), by the node's own clock.
+fn date_header(now: Wall) -> HeaderValue {
     let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(now.0));
     HeaderValue::try_from(date.to_string()).expect("a date is text")
 }
@@ -365,7 +368,7 @@ fn names_one_host(request: &Request<Incoming>) -> bool {
     }
 }
 
-/// A panic while one request is answered is an error for its caller, and for nobody else.
+/// A panic in a handler fails only that request.
 async fn catch_panic(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
     let mut answer = std::pin::pin!(answer);
     std::future::poll_fn(move |context| {
@@ -392,51 +395,51 @@ impl App {
     }
 
     /// The number of nodes. Each counts guesses by itself, so the time after which one more is allowed is multiplied by it.
-    fn nodes(&self) -> u64 {
+    fn node_count(&self) -> u64 {
         self.handle.view().nodes.len().max(1) as u64
     }
 
-    /// Asks a question: of the published view, if that is enough; else of the replica.
-    async fn ask<Q: Question>(
+    /// Executes a core request: on the published view if that is enough, and otherwise on the replica.
+    async fn execute<Q: Question>(
         &self,
         actor: Actor,
-        question: Q,
+        request: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         if concern.is_none() {
             let view = self.handle.view();
-            if let Some(answer) = request::try_from_view(&question, &view, self.clock.now(), &self.crypto) {
+            if let Some(answer) = request::try_from_view(&request, &view, self.clock.now(), &self.crypto) {
                 return Ok((answer, Receipt { peers: view.pinned.len(), concern_met: true, ..Receipt::default() }));
             }
         }
-        self.ask_replica(actor, question, concern).await
+        self.execute_on_replica(actor, request, concern).await
     }
 
-    /// Asks a question that changes nothing in most cases. A refusal leaves a line in the audit trail.
-    async fn ask_audited<Q, T>(&self, actor: Actor, question: Q) -> Result<Result<T, OAuthError>, Unavailable>
+    /// Executes a core request that is usually read-only. A refusal is recorded in the audit log.
+    async fn execute_audited<Q, T>(&self, actor: Actor, request: Q) -> Result<Result<T, OAuthError>, Unavailable>
     where
         Q: Question<Answer = Result<T, OAuthError>>,
     {
-        self.ask_audited_as(actor, question, |_, subject| subject.to_owned()).await
+        self.execute_audited_as(actor, request, |_, subject| subject.to_owned()).await
     }
 
-    /// Like [`App::ask_audited`]. `redact` converts the question's subject into the form that the audit trail records.
-    async fn ask_audited_as<Q, T>(
+    /// Like [`App::ask_audited`]. `redact` converts the request's subject into the form that the audit log records.
+    async fn execute_audited_as<Q, T>(
         &self,
         actor: Actor,
-        question: Q,
+        request: Q,
         redact: fn(&View, &str) -> String,
     ) -> Result<Result<T, OAuthError>, Unavailable>
     where
         Q: Question<Answer = Result<T, OAuthError>>,
     {
-        let answer = request::try_from_view(&question, &self.handle.view(), self.clock.now(), &self.crypto);
+        let answer = request::try_from_view(&request, &self.handle.view(), self.clock.now(), &self.crypto);
         let (answer, subject) = match answer {
             Some(Ok(answer)) => return Ok(Ok(answer)),
-            Some(refusal) => (refusal, question.subject()),
+            Some(refusal) => (refusal, request.subject()),
             None => {
-                let subject = question.subject();
-                (self.ask_replica(actor.clone(), question, None).await?.0, subject)
+                let subject = request.subject();
+                (self.execute_on_replica(actor.clone(), request, None).await?.0, subject)
             }
         };
         if let Err(error) = &answer
@@ -447,30 +450,30 @@ impl App {
         Ok(answer)
     }
 
-    async fn ask_replica<Q: Question>(
+    async fn execute_on_replica<Q: Question>(
         &self,
         actor: Actor,
-        question: Q,
+        request: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
-        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern, false).await?;
+        let (answer, receipt) = self.execute_erased(actor, Box::new(request), concern, false).await?;
         Ok((request::downcast_answer::<Q>(answer), receipt))
     }
 
-    /// The part of [`App::ask_replica`] that is compiled once for all questions.
-    async fn ask_any(
+    /// The non-generic part of [`App::execute_on_replica`], which is compiled only once.
+    async fn execute_erased(
         &self,
         actor: Actor,
-        question: Box<dyn AnyQuestion>,
+        request: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
         is_routine: bool,
-    ) -> Result<(AnyAnswer, Receipt), Unavailable> {
+    ) -> Result<(AnyResponse, Receipt), Unavailable> {
         let timeout = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());
-        let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client, is_routine);
-        let answer = tokio::time::timeout(timeout, self.handle.ask_any(actor, question, concern)).await;
+        let request = revocation_probe::wrap_request(request, concern.map(|_| probe.clone()), client, is_routine);
+        let answer = tokio::time::timeout(timeout, self.handle.request_any(actor, request, concern)).await;
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
         Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))

@@ -1,15 +1,16 @@
-//! Detects whether a question's changes are a revocation, for its receipt, and attaches what the audit log needs.
+//! Wraps a request to the replica to detect whether its changes are a revocation, which the replication receipt needs
+//! to know. The wrapper also attaches the request's details for the audit log.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use symbolon_core::request::{self, AnyAnswer, AnyQuestion, AuditDetails, Context, Outcome};
+use symbolon_core::request::{self, AnyQuestion, AnyResponse, AuditDetails, Context, Outcome};
 use symbolon_core::state::{View, WriteKind};
 use symbolon_server_base::runtime::task;
 use symbolon_server_base::telemetry::RequestId;
 
-/// Reports on the latest decision of the question that it wraps.
+/// Reports whether the latest decision on the wrapped request was a revocation.
 #[derive(Clone, Default)]
 pub(super) struct RevocationProbe(Arc<AtomicBool>);
 
@@ -19,7 +20,7 @@ impl RevocationProbe {
     }
 }
 
-pub(super) fn wrap(
+pub(super) fn wrap_request(
     question: Box<dyn AnyQuestion>,
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
@@ -72,7 +73,7 @@ impl AnyQuestion for ProbedQuestion {
         self.is_routine
     }
 
-    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {
+    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse> {
         let outcome = self.question.decide_any(on);
         if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
             probe.0.store(request::is_revocation(changes, on.state), Ordering::Relaxed);

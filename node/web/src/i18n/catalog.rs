@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_core::fault::Message;
 
-use super::pattern::Pattern;
+use super::pattern::MessagePattern;
 
 /// The messages that are found only by ID. Add new messages here.
 const BY_ID: &str = include_str!("../../texts/messages/by_id.toml");
@@ -34,9 +34,9 @@ const FILES: &[&str] = &[
 ];
 
 /// The placeholder whose value is a noun from the catalog, such as `group`.
-pub(super) const NOUN: &str = "what";
+pub(super) const NOUN_PLACEHOLDER: &str = "what";
 /// The placeholders whose values are messages themselves.
-pub(super) const NESTED: [&str; 2] = [NOUN, "problem"];
+pub(super) const NESTED_PLACEHOLDERS: [&str; 2] = [NOUN_PLACEHOLDER, "problem"];
 
 /// The maximum number of colons after which a message is looked for. Names of fields and errors may precede it.
 const MAX_COLONS: usize = 3;
@@ -48,20 +48,20 @@ pub(super) static CATALOG: LazyLock<Catalog> = LazyLock::new(Catalog::load);
 /// All messages, indexed by ID and by English sentence.
 #[derive(Default)]
 pub(super) struct Catalog {
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<CatalogEntry>,
     /// The index in `entries` for each ID.
     ids: BTreeMap<String, usize>,
     /// Every current and released sentence.
-    sentences: BTreeMap<String, Wording>,
+    sentences: BTreeMap<String, EnglishWording>,
     /// The sentences that have placeholders. The one with the most literal text comes first.
-    patterns: Vec<Wording>,
+    patterns: Vec<EnglishWording>,
 }
 
 /// One message.
-pub(super) struct Entry {
+pub(super) struct CatalogEntry {
     pub(super) id: String,
     /// The current English sentence, parsed.
-    pub(super) english: Pattern,
+    pub(super) english: MessagePattern,
     pub(super) text: EntryText,
 }
 
@@ -77,9 +77,9 @@ pub(super) struct EntryText {
 
 /// The current or the released English sentence of a message.
 #[derive(Clone)]
-struct Wording {
+struct EnglishWording {
     entry: usize,
-    pattern: Pattern,
+    pattern: MessagePattern,
     is_current: bool,
 }
 
@@ -162,14 +162,15 @@ impl Catalog {
         let entry = self.entries.len();
         let released = text.released.as_ref().filter(|released| **released != text.en);
         for sentence in [&text.en].into_iter().chain(released).filter(|_| is_recognized) {
-            let wording = Wording { entry, pattern: Pattern::parse(sentence), is_current: *sentence == text.en };
+            let wording =
+                EnglishWording { entry, pattern: MessagePattern::parse(sentence), is_current: *sentence == text.en };
             if !wording.pattern.names.is_empty() {
                 self.patterns.push(wording.clone());
             }
             self.sentences.insert(sentence.clone(), wording);
         }
         self.ids.insert(id.clone(), entry);
-        self.entries.push(Entry { id, english: Pattern::parse(&text.en), text });
+        self.entries.push(CatalogEntry { id, english: MessagePattern::parse(&text.en), text });
     }
 
     /// The index of the message that a key of a language file names: by its current or released sentence, or by its ID.
@@ -200,29 +201,30 @@ impl Catalog {
         for start in [0].into_iter().chain(after_colons) {
             let (prefix, rest) = sentence.split_at(start);
             let filled = self.patterns.iter().filter_map(|wording| {
-                let values = wording.pattern.values(rest)?;
-                Some(wording.matched(prefix, values))
+                let values = wording.pattern.extract_values(rest)?;
+                Some(wording.to_recognized(prefix, values))
             });
-            if let Some(found) = self.exact(prefix, rest).into_iter().chain(filled).find(&accept) {
+            if let Some(found) = self.find_exact(prefix, rest).into_iter().chain(filled).find(&accept) {
                 return Some(found);
             }
         }
         let (name, _) = sentence.split_once(' ').filter(|(name, _)| is_name(name))?;
         let (prefix, rest) = sentence.split_at(name.len() + 1);
-        self.exact(prefix, rest).filter(accept)
+        self.find_exact(prefix, rest).filter(accept)
     }
 
     /// Looks up a sentence without placeholders.
-    fn exact<'a>(&'a self, prefix: &'a str, sentence: &str) -> Option<RecognizedMessage<'a>> {
+    fn find_exact<'a>(&'a self, prefix: &'a str, sentence: &str) -> Option<RecognizedMessage<'a>> {
         let wording = self.sentences.get(sentence).filter(|wording| wording.pattern.names.is_empty())?;
-        Some(wording.matched(prefix, Vec::new()))
+        Some(wording.to_recognized(prefix, Vec::new()))
     }
 }
 
-impl Wording {
-    fn matched<'a>(&'a self, prefix: &'a str, values: Vec<&'a str>) -> RecognizedMessage<'a> {
+impl EnglishWording {
+    fn to_recognized<'a>(&'a self, prefix: &'a str, values: Vec<&'a str>) -> RecognizedMessage<'a> {
         let arguments: Vec<(&str, &str)> = self.pattern.names.iter().map(String::as_str).zip(values).collect();
-        let has_prose = arguments.iter().any(|(name, value)| !NESTED.contains(name) && value.contains(' '));
+        let has_prose =
+            arguments.iter().any(|(name, value)| !NESTED_PLACEHOLDERS.contains(name) && value.contains(' '));
         let is_short = self.pattern.literal_words() < MIN_DISTINCTIVE_WORDS;
         let is_ambiguous = is_short && (arguments.is_empty() || has_prose);
         RecognizedMessage { entry: self.entry, prefix, arguments, is_ambiguous, is_current: self.is_current }

@@ -82,11 +82,11 @@ impl Languages {
         self.texts.iter().map(|texts| texts.language.as_str())
     }
 
-    /// Chooses the texts for a reader. `asked` is the app's `ui_locales`: space-separated, the preferred language
+    /// Chooses the texts for a reader. `ui_locales` is the app's `ui_locales`: space-separated, the preferred language
     /// first. `accepted` is the browser's `Accept-Language` (RFC 9110, section 12.5.4).
-    pub(crate) fn choose(&self, asked: &str, accepted: &str) -> Arc<Texts> {
-        let asked = asked.split(' ').take(MAX_PREFERRED_LANGUAGES).find_map(|tag| self.find(tag));
-        asked.or_else(|| self.best_accepted(accepted)).unwrap_or(&self.texts[0]).clone()
+    pub(crate) fn negotiate(&self, ui_locales: &str, accepted: &str) -> Arc<Texts> {
+        let ui_locales = ui_locales.split(' ').take(MAX_PREFERRED_LANGUAGES).find_map(|tag| self.find(tag));
+        ui_locales.or_else(|| self.best_accepted(accepted)).unwrap_or(&self.texts[0]).clone()
     }
 
     fn best_accepted(&self, accepted: &str) -> Option<&Arc<Texts>> {

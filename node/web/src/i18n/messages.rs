@@ -27,9 +27,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::catalog::{CATALOG, NESTED, NOUN, RecognizedMessage, is_name};
+use super::catalog::{CATALOG, NESTED_PLACEHOLDERS, NOUN_PLACEHOLDER, RecognizedMessage, is_name};
 use super::languages::same_language;
-use super::pattern::Pattern;
+use super::pattern::MessagePattern;
 
 /// The name of the TOML section with messages in operators' language files.
 pub(super) const SECTION: &str = "messages";
@@ -41,7 +41,7 @@ const MAX_DEPTH: usize = 8;
 #[derive(Default)]
 pub struct Messages {
     /// Keyed by the index of the message in the catalog.
-    translations: BTreeMap<usize, Pattern>,
+    translations: BTreeMap<usize, MessagePattern>,
 }
 
 impl Messages {
@@ -55,11 +55,11 @@ impl Messages {
         } else {
             Vec::new()
         };
-        Messages { translations: sentences.into_iter().map(Pattern::parse).enumerate().collect() }
+        Messages { translations: sentences.into_iter().map(MessagePattern::parse).enumerate().collect() }
     }
 
     /// The built-in messages of a language, overridden by the operator's own translations.
-    pub(super) fn with_overrides(language: &str, overrides: BTreeMap<usize, Pattern>) -> Messages {
+    pub(super) fn with_overrides(language: &str, overrides: BTreeMap<usize, MessagePattern>) -> Messages {
         let mut messages = Messages::built_in(language);
         messages.translations.extend(overrides);
         messages
@@ -67,17 +67,17 @@ impl Messages {
 
     /// Renders a message in this language, or in the current English wording if it has no translation. Any other
     /// text is returned unchanged.
-    pub fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
+    pub fn localize_text<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.localize_nested(english, 0, false)
     }
 
     /// Renders a stored message by its [record](super::message_record). Without a usable record, this is
-    /// [`Messages::say`] for the English text that was stored with it.
-    pub fn say_recorded<'a>(&self, record: &Value, english: &'a str) -> Cow<'a, str> {
+    /// [`Messages::localize_text`] for the English text that was stored with it.
+    pub fn localize_recorded<'a>(&self, record: &Value, english: &'a str) -> Cow<'a, str> {
         match CATALOG.read_record(record) {
             Some(found) if self.translations.contains_key(&found.entry) => Cow::Owned(self.render(&found, 0)),
             Some(found) => Cow::Owned(self.find(english).unwrap_or_else(|| Messages::default().render(&found, 0))),
-            None => self.say(english),
+            None => self.localize_text(english),
         }
     }
 
@@ -116,8 +116,8 @@ impl Messages {
         let pattern = self.translations.get(&found.entry).unwrap_or(&CATALOG.entries[found.entry].english);
         let sentence = pattern.fill(|name| {
             let value = found.arguments.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| *value);
-            if NESTED.contains(&name) {
-                self.localize_nested(value, depth + 1, name == NOUN)
+            if NESTED_PLACEHOLDERS.contains(&name) {
+                self.localize_nested(value, depth + 1, name == NOUN_PLACEHOLDER)
             } else {
                 Cow::Borrowed(value)
             }
@@ -136,7 +136,7 @@ pub fn translation_template() -> String {
 }
 
 /// Each message, in its current English wording.
-pub fn messages() -> impl Iterator<Item = &'static str> {
+pub fn english_messages() -> impl Iterator<Item = &'static str> {
     CATALOG.entries.iter().map(|entry| entry.text.en.as_str())
 }
 
@@ -144,8 +144,8 @@ pub fn messages() -> impl Iterator<Item = &'static str> {
 ///
 /// # Errors
 /// The translation's placeholders differ from those of the English sentence.
-pub(super) fn parse_translation(entry: usize, text: &str) -> Result<Pattern, String> {
-    let pattern = Pattern::parse(text);
+pub(super) fn parse_translation(entry: usize, text: &str) -> Result<MessagePattern, String> {
+    let pattern = MessagePattern::parse(text);
     let expected: BTreeSet<&String> = CATALOG.entries[entry].english.names.iter().collect();
     let given: BTreeSet<&String> = pattern.names.iter().collect();
     if let Some(name) = expected.difference(&given).next() {

@@ -20,7 +20,7 @@ use symbolon_core::fault::Message;
 pub(crate) use self::catalog::carried_record;
 pub use self::catalog::{RecognizedMessage, message_record, recognize};
 pub use self::languages::{Languages, MAX_PREFERRED_LANGUAGES};
-pub use self::messages::{Messages, messages, translation_template};
+pub use self::messages::{Messages, english_messages, translation_template};
 pub use self::read::{MAX_TEXTS_BYTES, TextsError};
 pub(crate) use self::sentence::SafeHtml;
 use self::sentence::{PlaceholderValue, Sentence};
@@ -34,13 +34,13 @@ pub const BUILT_IN: &[(&str, &str)] =
 
 /// The parsed texts of the [`BUILT_IN`] languages, in the same order.
 static BUILT_IN_TEXTS: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
-    let made = |language| Texts::made(language, Messages::built_in(language), built_in(language));
+    let made = |language| Texts::made(language, Messages::built_in(language), built_in_lookup(language));
     BUILT_IN.iter().map(|(language, _)| Arc::new(made(language))).collect()
 });
 
 /// Looks up the built-in sentence for a key in this language or a related one, such as German for `de-CH`. Falls back
 /// to English.
-fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
+fn built_in_lookup(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
     let source = BUILT_IN.iter().find(|(known, _)| languages::same_language(known, language));
     let translations =
         source.map(|(_, source)| read::parse_entries(source).expect("our words are TOML")).unwrap_or_default();
@@ -56,27 +56,27 @@ fn built_in(language: &str) -> impl Fn(&str, &[&str]) -> Sentence {
 
 impl Texts {
     /// Translates an English message, such as the reason for a refusal.
-    pub(crate) fn say<'a>(&self, english: &'a str) -> Cow<'a, str> {
-        self.messages.say(english)
+    pub(crate) fn localize_text<'a>(&self, english: &'a str) -> Cow<'a, str> {
+        self.messages.localize_text(english)
     }
 
     /// Translates an error's message, by its ID if it has one.
     pub(crate) fn localize<'a>(&self, message: &'a Message) -> Cow<'a, str> {
-        self.messages.say_recorded(&carried_record(message).unwrap_or_default(), &message.text)
+        self.messages.localize_recorded(&carried_record(message).unwrap_or_default(), &message.text)
     }
 
     /// Translates a message from the audit log, by its ID if the entry has one.
-    pub(crate) fn say_recorded<'a>(&self, record: &serde_json::Value, english: &'a str) -> Cow<'a, str> {
-        self.messages.say_recorded(record, english)
+    pub(crate) fn localize_recorded<'a>(&self, record: &serde_json::Value, english: &'a str) -> Cow<'a, str> {
+        self.messages.localize_recorded(record, english)
     }
 
     /// Formats a number with `digits` decimal places.
-    pub(crate) fn number(&self, number: f64, digits: usize) -> String {
-        self.with_point(&format!("{number:.digits$}"))
+    pub(crate) fn format_number(&self, number: f64, digits: usize) -> String {
+        self.localize_decimal(&format!("{number:.digits$}"))
     }
 
     /// Replaces a number's decimal point with the language's separator, which is often a comma.
-    pub(crate) fn with_point(&self, number: &str) -> String {
+    pub(crate) fn localize_decimal(&self, number: &str) -> String {
         number.replace('.', &self.dates.decimal_point().plain())
     }
 }
@@ -642,4 +642,6 @@ texts! {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{MAX_PREFERRED_LANGUAGES as MAX_WISHES, translation_template as to_translate};
+pub use self::{
+    MAX_PREFERRED_LANGUAGES as MAX_WISHES, english_messages as messages, translation_template as to_translate,
+};

@@ -4,15 +4,15 @@ use std::borrow::Cow;
 
 /// A sentence with placeholders, such as `at most {count} groups`.
 #[derive(Clone)]
-pub(super) struct Pattern {
+pub(super) struct MessagePattern {
     /// The literal text before each placeholder, and after the last one.
     texts: Vec<String>,
     /// The names of the placeholders, in order.
     pub(super) names: Vec<String>,
 }
 
-impl Pattern {
-    pub(super) fn parse(text: &str) -> Pattern {
+impl MessagePattern {
+    pub(super) fn parse(text: &str) -> MessagePattern {
         let (mut texts, mut names, mut rest) = (vec![String::new()], Vec::new(), text);
         while let Some((before, behind)) = rest.split_once('{') {
             texts.last_mut().expect("there is one at least").push_str(before);
@@ -31,12 +31,12 @@ impl Pattern {
             }
         }
         texts.last_mut().expect("there is one at least").push_str(rest);
-        Pattern { texts, names }
+        MessagePattern { texts, names }
     }
 
     /// Extracts the placeholder values from a sentence that matches this pattern. A pattern without placeholders
     /// matches nothing.
-    pub(super) fn values<'a>(&self, sentence: &'a str) -> Option<Vec<&'a str>> {
+    pub(super) fn extract_values<'a>(&self, sentence: &'a str) -> Option<Vec<&'a str>> {
         let [first, middle @ .., last] = &self.texts[..] else { return None };
         let mut rest = sentence.strip_prefix(first.as_str())?.strip_suffix(last.as_str())?;
         let mut values = Vec::new();

@@ -11,9 +11,9 @@ use toml::de::DeValue;
 
 use super::catalog::CATALOG;
 use super::messages::{self, Messages};
-use super::pattern::Pattern;
+use super::pattern::MessagePattern;
 use super::sentence::Sentence;
-use super::{KEYS, Texts, built_in};
+use super::{KEYS, Texts, built_in_lookup};
 
 /// The maximum size of a language file, in bytes.
 pub const MAX_TEXTS_BYTES: u64 = 1 << 20;
@@ -33,15 +33,15 @@ pub(super) struct TextEntry {
 }
 
 /// A problem with one key: its position in the file in bytes, the key, and the description.
-type Finding = (usize, String, String);
+type KeyProblem = (usize, String, String);
 
 /// The problems with the keys of one file.
 #[derive(Default)]
-struct Findings {
+struct KeyProblems {
     /// These make the file unusable.
-    errors: Vec<Finding>,
+    errors: Vec<KeyProblem>,
     /// Keys that are ignored. The file may have been written for another version.
-    warnings: Vec<Finding>,
+    warnings: Vec<KeyProblem>,
 }
 
 /// Parses a language file into entries keyed by `section.key`.
@@ -95,7 +95,7 @@ pub(super) fn read(path: &Path) -> Result<(Texts, Vec<ConfigProblem>), TextsErro
     let entries =
         parse_entries(&text).map_err(|(at, message)| TextsError(vec![problem(line_of(at), None, message)]))?;
 
-    let mut findings = Findings::default();
+    let mut findings = KeyProblems::default();
     let messages = Messages::with_overrides(language, message_overrides(&entries, &mut findings));
     for (key, line) in &entries {
         if message_key(key).is_none() && !KEYS.iter().any(|(known, _)| known == key) {
@@ -103,7 +103,7 @@ pub(super) fn read(path: &Path) -> Result<(Texts, Vec<ConfigProblem>), TextsErro
         }
     }
     let errors = RefCell::new(findings.errors);
-    let fallback = built_in(language);
+    let fallback = built_in_lookup(language);
     let texts = Texts::made(language, messages, |key, values| {
         let translated = entries.get(key).and_then(|line| {
             let parsed =
@@ -112,7 +112,7 @@ pub(super) fn read(path: &Path) -> Result<(Texts, Vec<ConfigProblem>), TextsErro
         });
         translated.unwrap_or_else(|| fallback(key, values))
     });
-    let located = |mut found: Vec<Finding>| -> Vec<ConfigProblem> {
+    let located = |mut found: Vec<KeyProblem>| -> Vec<ConfigProblem> {
         found.sort();
         found.into_iter().map(|(at, key, message)| problem(line_of(at), Some(key), message)).collect()
     };
@@ -127,18 +127,21 @@ fn message_key(key: &str) -> Option<&str> {
 
 /// The file's translations of messages, by their index in the catalog. If several keys name one message, the first in
 /// the file is used.
-fn message_overrides(lines: &BTreeMap<String, TextEntry>, findings: &mut Findings) -> BTreeMap<usize, Pattern> {
+fn message_overrides(
+    lines: &BTreeMap<String, TextEntry>,
+    findings: &mut KeyProblems,
+) -> BTreeMap<usize, MessagePattern> {
     let mut lines: Vec<(&str, &TextEntry)> =
         lines.iter().filter_map(|(key, line)| Some((message_key(key)?, line))).collect();
     lines.sort_by_key(|(_, line)| line.at);
-    let mut translations = BTreeMap::<usize, Pattern>::new();
+    let mut translations = BTreeMap::<usize, MessagePattern>::new();
     for (key, line) in lines {
         let finding = |message: &str| (line.at, format!("{}.{key:?}", messages::SECTION), message.to_owned());
         let Some(entry) = CATALOG.index_of_key(key) else {
             let message = "unknown message, ignored; `symbolon config texts` lists the message IDs".to_owned();
             // A key may also be an English sentence, in which quotes are normal.
             let message =
-                if SuspiciousChar::hidden(key, key).is_some() { explain_name(key, message) } else { message };
+                if SuspiciousChar::find_invisible(key, key).is_some() { explain_name(key, message) } else { message };
             findings.warnings.push(finding(&message));
             continue;
         };
@@ -158,7 +161,7 @@ fn message_overrides(lines: &BTreeMap<String, TextEntry>, findings: &mut Finding
 /// Adds the likely cause to the message about a translation: a hidden character in one of its placeholders.
 fn explain_placeholders(text: &str, message: String) -> String {
     let mut names = text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-    match names.find_map(|name| SuspiciousChar::hidden(name, name)) {
+    match names.find_map(|name| SuspiciousChar::find_invisible(name, name)) {
         Some(suspect) => format!("{message} (a placeholder contains {suspect})"),
         None => message,
     }

@@ -9,7 +9,7 @@ use askama::{FastWritable, Values};
 use symbolon_core::time::Wall;
 
 /// The name of the placeholder for the URL of an `<a>` link.
-const LINK: &str = "link";
+const LINK_PLACEHOLDER: &str = "link";
 
 /// A validated sentence of a page. Its literal text is already HTML-escaped.
 pub(crate) struct Sentence(Vec<SentencePart>);
@@ -184,9 +184,9 @@ impl Sentence {
             rest = &rest[at + length..];
             escape(&mut html, before);
             let name = match mark.strip_prefix('{').and_then(|mark| mark.strip_suffix('}')) {
-                Some(name) if name != LINK => name,
+                Some(name) if name != LINK_PLACEHOLDER => name,
                 _ => {
-                    html += tag(mark, &mut open).ok_or_else(|| {
+                    html += tag_html(mark, &mut open).ok_or_else(|| {
                         format!(
                             "{mark} is not allowed here: use only <a>…</a>, <b>…</b> and <i>…</i>, \
                              without nesting"
@@ -195,14 +195,14 @@ impl Sentence {
                     if mark != "<a>" {
                         continue;
                     }
-                    LINK
+                    LINK_PLACEHOLDER
                 }
             };
             let value =
                 values.iter().position(|value| *value == name).ok_or_else(|| unknown_placeholder(name, values))?;
             missing.retain(|value| *value != name);
             parts.extend([SentencePart::Html(std::mem::take(&mut html)), SentencePart::Value(value)]);
-            if name == LINK {
+            if name == LINK_PLACEHOLDER {
                 html += "\">";
             }
         }
@@ -233,7 +233,7 @@ impl Sentence {
 
 /// The HTML for a markup tag, if the tag may follow the one that is open. The caller appends the URL after `<a`. The
 /// other tags contain no quotes, since some sentences are used in attributes.
-fn tag(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
+fn tag_html(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
     let (html, opened) = match (mark, *open) {
         ("<a>", None) => ("<a href=\"", Some("</a>")),
         ("<b>", None) => ("<b>", Some("</b>")),
@@ -249,7 +249,7 @@ fn tag(mark: &str, open: &mut Option<&'static str>) -> Option<&'static str> {
 
 /// A placeholder as it is written in a language file.
 fn placeholder_syntax(name: &str) -> String {
-    if name == LINK { "<a>…</a>".to_owned() } else { format!("{{{name}}}") }
+    if name == LINK_PLACEHOLDER { "<a>…</a>".to_owned() } else { format!("{{{name}}}") }
 }
 
 fn unknown_placeholder(name: &str, values: &[&str]) -> String {

@@ -1,4 +1,4 @@
-//! Parses recipes, and reports each mistake to the recipe's author with its line number.
+//! Parses and validates app recipes, and reports each error with its line number.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +9,7 @@ use symbolon_core::characters::SuspiciousChar;
 use symbolon_server_base::config::text_files;
 
 use super::fill::next_placeholder;
-use super::{Addresses, Demotion, Recipe};
+use super::{AddressCount, Demotion, Recipe};
 
 /// Values that every recipe has, beside its own roles and parameters, and the endpoints of the metadata.
 const COMMON_VALUES: [&str; 10] =
@@ -48,7 +48,7 @@ impl fmt::Display for RecipeError {
 /// # Errors
 /// All mistakes in the recipe.
 pub fn read(text: &str) -> Result<Recipe, Vec<RecipeError>> {
-    text_files::check_toml(text, suspect)
+    text_files::check_toml(text, find_suspicious_char)
         .map_err(|(at, problem)| vec![RecipeError { line: line_at(text, at), problem }])?;
     let recipe: Recipe = toml::from_str(text).map_err(|problem| {
         let at = problem.span().map_or(0, |span| span.start).min(text.len());
@@ -67,13 +67,13 @@ pub fn read(text: &str) -> Result<Recipe, Vec<RecipeError>> {
 }
 
 /// Looks for unintended characters in the strings that are registered or copied into an app's settings.
-fn suspect(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
+fn find_suspicious_char(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
     match keys {
         ["client", .., "client_name"] => None,
         ["client", ..] | ["start" | "needs" | "guide"] | ["role", "name" | "group"] => {
             SuspiciousChar::in_identifier(value, source)
         }
-        ["setting", "text" | "fields"] | ["ask", _, "default"] => SuspiciousChar::hidden(value, source),
+        ["setting", "text" | "fields"] | ["ask", _, "default"] => SuspiciousChar::find_invisible(value, source),
         _ => None,
     }
 }
@@ -89,7 +89,7 @@ struct RecipeValidator<'a> {
 
 impl RecipeValidator<'_> {
     /// Records a mistake at the first occurrence of the text `at` in the recipe.
-    fn report(&mut self, at: &str, problem: impl Into<String>) {
+    fn report_error(&mut self, at: &str, problem: impl Into<String>) {
         let line = line_at(self.text, self.text.find(at).unwrap_or_default());
         self.errors.push(RecipeError { line, problem: problem.into() });
     }
@@ -111,24 +111,27 @@ impl RecipeValidator<'_> {
                     || is_field(name)
             };
             if !name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_') {
-                self.report(name, format!("{name:?}: names may contain only lowercase letters, digits and _"));
+                self.report_error(name, format!("{name:?}: names may contain only lowercase letters, digits and _"));
             } else if is_taken(name) {
-                self.report(name, format!("{name} is a reserved name; choose another"));
+                self.report_error(name, format!("{name} is a reserved name; choose another"));
             } else if !seen.insert(name) {
-                self.report(name, format!("{name} is defined more than once"));
+                self.report_error(name, format!("{name} is defined more than once"));
             }
         }
     }
 
     fn check_roles(&mut self, recipe: &Recipe) {
         if recipe.role.is_empty() && recipe.members_only {
-            self.report("members_only", "members_only requires at least one [[role]]");
+            self.report_error("members_only", "members_only requires at least one [[role]]");
         }
         if recipe.role.is_empty() && recipe.demotion.is_some() {
-            self.report("demotion", "demotion requires at least one [[role]]");
+            self.report_error("demotion", "demotion requires at least one [[role]]");
         }
         if recipe.demotion == Some(Demotion::Manual) && recipe.demotion_note.is_empty() {
-            self.report("demotion", "manual demotion requires a demotion_note that explains how to remove a role");
+            self.report_error(
+                "demotion",
+                "manual demotion requires a demotion_note that explains how to remove a role",
+            );
         }
     }
 
@@ -138,23 +141,23 @@ impl RecipeValidator<'_> {
             if (index == 0) != client.suffix.is_empty() || !suffixes.insert(&client.suffix) {
                 let message =
                     "the first client must have no suffix, and every other client must have a unique suffix";
-                self.report(&format!("{:?}", client.suffix), message);
+                self.report_error(&format!("{:?}", client.suffix), message);
             }
             let mut profile = Value::Object(client.profile.clone());
             profile["client_name"] = json!("x");
             if let Err(error) = new_client(&profile) {
-                self.report(error.field.split(['[', '.']).next().unwrap_or_default(), error.to_string());
+                self.report_error(error.field.split(['[', '.']).next().unwrap_or_default(), error.to_string());
             }
         }
         if recipe.client.is_empty() {
-            self.report("", "at least one [[client]] is required");
+            self.report_error("", "at least one [[client]] is required");
         }
     }
 
     fn check_settings(&mut self, recipe: &Recipe) {
         for setting in &recipe.setting {
             if setting.text.is_empty() == setting.fields.is_empty() {
-                self.report(
+                self.report_error(
                     &format!("where = {:?}", setting.place),
                     "a setting must have either text or fields, but not both",
                 );
@@ -168,7 +171,7 @@ impl RecipeValidator<'_> {
             COMMON_VALUES.iter().chain(&ENDPOINTS).map(|name| (*name).to_owned()).collect();
         known.extend(recipe.role.iter().map(|role| role.name.clone()));
         known.extend(recipe.ask.keys().cloned());
-        if recipe.addresses == Addresses::None {
+        if recipe.addresses == AddressCount::None {
             known.remove("address");
             known.remove("host");
         } else {

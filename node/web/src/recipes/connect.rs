@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
-use symbolon_core::state::text::is_on_this_machine;
+use symbolon_core::state::text::is_loopback_or_private_scheme;
 use symbolon_server_base::formats::urls::with_lowercase_host;
 
 use super::{Recipe, registrations};
@@ -12,7 +12,7 @@ use super::{Recipe, registrations};
 pub const ACCESS_RULE_FIELDS: [&str; 2] = ["for", "second_factor"];
 
 /// The values that were chosen or derived for an app's recipe, by name.
-pub type Values = BTreeMap<String, String>;
+pub type RecipeValues = BTreeMap<String, String>;
 
 /// A request to connect an app by its recipe.
 pub struct ConnectRequest<'a> {
@@ -24,7 +24,7 @@ pub struct ConnectRequest<'a> {
     /// The URLs at which users open the app.
     pub addresses: Vec<String>,
     /// The chosen values of the recipe's roles and parameters.
-    pub chosen: Values,
+    pub chosen: RecipeValues,
     /// Additional profile fields from the administrator, which override the recipe's.
     pub typed: Map<String, Value>,
 }
@@ -34,7 +34,7 @@ impl ConnectRequest<'_> {
     ///
     /// # Errors
     /// A placeholder has no value.
-    pub fn profiles(&self, values: &Values) -> Result<Vec<(String, Map<String, Value>)>, String> {
+    pub fn profiles(&self, values: &RecipeValues) -> Result<Vec<(String, Map<String, Value>)>, String> {
         let mut profiles = registrations(self.recipe, &self.addresses, values)?;
         let roles = self.recipe.role.iter().filter(|role| role.claims.is_empty());
         let groups: Vec<&String> = roles.map(|role| &self.chosen[&role.name]).collect();
@@ -60,7 +60,7 @@ impl ConnectRequest<'_> {
     }
 
     /// The group of each role, and the claims that the group's members get.
-    pub fn groups(&self) -> impl Iterator<Item = (&String, Value)> {
+    pub fn role_groups(&self) -> impl Iterator<Item = (&String, Value)> {
         self.recipe.role.iter().map(|role| {
             let fields = if role.claims.is_empty() { json!({}) } else { json!({ "claims": role.claims }) };
             (&self.chosen[&role.name], fields)
@@ -77,7 +77,7 @@ pub fn id_and_prefix(id: &str, suffix: &str) -> (String, String) {
 }
 
 /// Fills the unset profile fields of an app without a recipe with defaults that suit most apps.
-pub fn with_defaults(profile: &mut Map<String, Value>, values: &Values) {
+pub fn with_defaults(profile: &mut Map<String, Value>, values: &RecipeValues) {
     if profile.get("fapi2") == Some(&json!(true)) {
         return;
     }
@@ -100,13 +100,13 @@ pub fn leave_out_uncallable(_profile: &mut Map<String, Value>) -> bool {
 ///
 /// # Errors
 /// A message that describes a valid address.
-pub fn origin(typed: &str) -> Result<String, String> {
+pub fn normalize_origin(typed: &str) -> Result<String, String> {
     let typed = &*with_lowercase_host(typed.trim().trim_end_matches('/'));
     let is_invalid = typed.is_empty() || typed.contains(char::is_whitespace) || typed.contains(['?', '#', '*']);
     match (is_invalid, typed.split_once("://")) {
         (false, Some(("http" | "https", host))) if !host.is_empty() => Ok(typed.to_owned()),
         (false, None) if typed.contains(['.', ':']) => {
-            let is_local = is_on_this_machine(&format!("http://{typed}"));
+            let is_local = is_loopback_or_private_scheme(&format!("http://{typed}"));
             Ok(format!("{}://{typed}", if is_local { "http" } else { "https" }))
         }
         _ => Err(format!("{typed:?} is not a valid app URL; use a URL such as https://grafana.example.org")),
@@ -114,7 +114,7 @@ pub fn origin(typed: &str) -> Result<String, String> {
 }
 
 /// Converts a name into an id of lower-case letters, digits, dots and dashes.
-pub fn slug(name: &str) -> String {
+pub fn slugify(name: &str) -> String {
     let slug_char = |char: char| match char {
         char if char.is_ascii_alphanumeric() || "._-".contains(char) => char.to_ascii_lowercase(),
         _ => '-',
@@ -124,4 +124,7 @@ pub fn slug(name: &str) -> String {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ACCESS_RULE_FIELDS as RULE, ConnectRequest as WantedApp, id_and_prefix as of_suffix};
+pub use self::{
+    ACCESS_RULE_FIELDS as RULE, ConnectRequest as WantedApp, RecipeValues as Values, id_and_prefix as of_suffix,
+    normalize_origin as origin, slugify as slug,
+};

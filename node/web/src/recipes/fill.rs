@@ -8,11 +8,11 @@ use super::quote::{QuoteContext, Syntax};
 use super::{Recipe, RecipeSetting, SettingCondition};
 
 /// The configuration method that renders environment variables as lines of a Compose file.
-const COMPOSE: &str = "compose";
-const ENV: &str = "env";
+const COMPOSE_METHOD: &str = "compose";
+const ENV_METHOD: &str = "env";
 
 /// The key under which a Compose file lists a service's environment variables.
-const ENVIRONMENT: &str = "environment:\n";
+const COMPOSE_ENVIRONMENT_KEY: &str = "environment:\n";
 
 #[derive(Clone, Debug, Default)]
 pub struct RenderContext {
@@ -38,7 +38,7 @@ pub struct FilledSetting {
 }
 
 impl RenderContext {
-    fn value(&self, name: &str) -> Option<String> {
+    fn placeholder_value(&self, name: &str) -> Option<String> {
         match self.draw.filter(|_| name == "random") {
             Some(generate) => Some(generate()),
             None => self.values.get(name).cloned(),
@@ -48,33 +48,33 @@ impl RenderContext {
 
 impl Recipe {
     /// The alternative methods of configuring the app, the usual one first.
-    pub fn ways(&self) -> Vec<&str> {
+    pub fn config_methods(&self) -> Vec<&str> {
         let mut seen = BTreeSet::new();
         let named = self.setting.iter().filter_map(|setting| setting.way.as_deref());
         let mut methods: Vec<&str> = named.filter(|method| seen.insert(*method)).collect();
         if self.setting.iter().any(|setting| setting.syntax == Syntax::Env) {
-            methods.push(COMPOSE);
+            methods.push(COMPOSE_METHOD);
         }
         methods
     }
 
     /// The default configuration method; `None` if the recipe has only one, unnamed method.
-    pub fn usual_way(&self) -> Option<&str> {
-        self.ways().into_iter().find(|method| *method != COMPOSE)
+    pub fn default_method(&self) -> Option<&str> {
+        self.config_methods().into_iter().find(|method| *method != COMPOSE_METHOD)
     }
 
     /// Whether `method` is `env` in a recipe whose unnamed default method is already environment variables.
     fn is_implicit_env(&self, method: &str) -> bool {
-        let methods = self.ways();
-        method == ENV && !methods.contains(&ENV) && methods.contains(&COMPOSE)
+        let methods = self.config_methods();
+        method == ENV_METHOD && !methods.contains(&ENV_METHOD) && methods.contains(&COMPOSE_METHOD)
     }
 
     /// Checks that the recipe offers the chosen configuration method.
     ///
     /// # Errors
     /// A message that lists the available methods.
-    pub fn check_way(&self, method: Option<&str>) -> Result<(), String> {
-        let methods = self.ways();
+    pub fn check_method(&self, method: Option<&str>) -> Result<(), String> {
+        let methods = self.config_methods();
         let Some(method) = method.filter(|method| !methods.contains(method) && !self.is_implicit_env(method)) else {
             return Ok(());
         };
@@ -87,26 +87,26 @@ impl Recipe {
     /// # Errors
     /// The recipe has no such configuration method, or a placeholder has no value.
     pub fn settings(&self, context: &RenderContext) -> Result<Vec<FilledSetting>, String> {
-        self.check_way(context.way.as_deref())?;
+        self.check_method(context.way.as_deref())?;
         let chosen = match context.way.as_deref() {
-            Some(COMPOSE) => {
+            Some(COMPOSE_METHOD) => {
                 let env_setting = self.setting.iter().find(|setting| setting.syntax == Syntax::Env);
                 env_setting.and_then(|setting| setting.way.as_deref())
             }
             Some(method) if !self.is_implicit_env(method) => Some(method),
-            Some(_) | None => self.usual_way(),
+            Some(_) | None => self.default_method(),
         };
         let is_needed = |setting: &&RecipeSetting| {
             (setting.way.is_none() || setting.way.as_deref() == chosen)
                 && (setting.when == SettingCondition::Always || context.has_private_ca)
         };
-        let is_compose = context.way.as_deref() == Some(COMPOSE);
+        let is_compose = context.way.as_deref() == Some(COMPOSE_METHOD);
         let needed = self.setting.iter().filter(is_needed);
         let mut all =
             needed.map(|setting| render_setting(setting, context, is_compose)).collect::<Result<Vec<_>, _>>()?;
         // A Compose service has only one `environment` key, to which further lines are added.
-        for further in all.iter_mut().filter(|filled| filled.text.starts_with(ENVIRONMENT)).skip(1) {
-            further.text.drain(..ENVIRONMENT.len());
+        for further in all.iter_mut().filter(|filled| filled.text.starts_with(COMPOSE_ENVIRONMENT_KEY)).skip(1) {
+            further.text.drain(..COMPOSE_ENVIRONMENT_KEY.len());
         }
         Ok(all)
     }
@@ -114,7 +114,7 @@ impl Recipe {
 
 impl Recipe {
     /// The app's URL that starts a sign-in; `None` if a link cannot start one.
-    pub fn start_at(&self, address: &str, values: &BTreeMap<String, String>) -> Option<String> {
+    pub fn sign_in_url(&self, address: &str, values: &BTreeMap<String, String>) -> Option<String> {
         let path = substitute(&self.start, |name| values.get(name).cloned(), |_, value| value.to_owned()).ok()?;
         (!path.is_empty() && !address.is_empty()).then(|| format!("{address}{path}"))
     }
@@ -179,7 +179,7 @@ fn render_setting(
     as_compose: bool,
 ) -> Result<FilledSetting, String> {
     let RecipeSetting { place, syntax, inner, text, fields, .. } = setting;
-    let value_of = |name: &str| context.value(name);
+    let value_of = |name: &str| context.placeholder_value(name);
     let plain = |text: &str| substitute(text, value_of, |_, value| value.to_owned());
     let write = |line: &str, value: &str| quote_value(*syntax, *inner, line, value);
     let fields =
@@ -190,7 +190,7 @@ fn render_setting(
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let Some((name, value)) = line.split_once('=') else { continue };
             // Leave out the quoting of an environment file, but keep that of the syntax inside the value.
-            let value = substitute(value, value_of, |line, value| match QuoteContext::after(line) {
+            let value = substitute(value, value_of, |line, value| match QuoteContext::at_end_of(line) {
                 QuoteContext::Nothing => value.to_owned(),
                 within => inner.unwrap_or(Syntax::Env).quote(value, within),
             })?;
@@ -199,7 +199,7 @@ fn render_setting(
         return Ok(FilledSetting {
             place,
             syntax: Syntax::Yaml,
-            text: ENVIRONMENT.to_owned() + &lines.join("\n") + "\n",
+            text: COMPOSE_ENVIRONMENT_KEY.to_owned() + &lines.join("\n") + "\n",
             fields,
         });
     }
@@ -208,7 +208,7 @@ fn render_setting(
 
 /// Quotes a value for insertion after `line`, the text of the line so far.
 fn quote_value(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
-    let within = QuoteContext::after(line);
+    let within = QuoteContext::at_end_of(line);
     // A certificate has several lines, and each is indented like the first.
     if value.contains('\n') {
         let indent: String = line.chars().take_while(|char| char.is_whitespace()).collect();

@@ -19,12 +19,12 @@ use serde_json::{Map, Value};
 use crate::i18n::Texts;
 
 pub use check::{RecipeError, read};
-pub use connect::Values;
+pub use connect::RecipeValues;
 pub use fill::{FilledSetting, RenderContext, registrations};
 pub use roles::Demotion;
 
 /// The recipes of this build, by name.
-const ALL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
 
 /// The claim that is true if the user's email address is verified.
 pub const EMAIL_VERIFIED: &str = "email_verified";
@@ -76,7 +76,7 @@ pub struct Recipe {
     pub limits: Vec<String>,
     /// How many addresses the app has.
     #[serde(default)]
-    pub addresses: Addresses,
+    pub addresses: AddressCount,
     /// The recipe's further parameters, which the operator can set.
     #[serde(default)]
     pub ask: BTreeMap<String, RecipeParameter>,
@@ -92,7 +92,7 @@ pub struct Recipe {
 /// How many addresses an app has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Addresses {
+pub enum AddressCount {
     /// The app has no address, for example because it is a command-line tool.
     None,
     /// The app has exactly one address.
@@ -178,13 +178,13 @@ pub enum SettingCondition {
     PrivateCa,
 }
 
-impl Addresses {
+impl AddressCount {
     /// Whether an app can be connected with `count` addresses.
-    pub fn takes(self, count: usize) -> bool {
+    pub fn allows_count(self, count: usize) -> bool {
         match self {
-            Addresses::None => count == 0,
-            Addresses::One => count == 1,
-            Addresses::Several => count > 0,
+            AddressCount::None => count == 0,
+            AddressCount::One => count == 1,
+            AddressCount::Several => count > 0,
         }
     }
 }
@@ -205,7 +205,7 @@ impl Recipe {
         let sentences = sentences.chain(recipe.ask.values_mut().map(|parameter| &mut parameter.about));
         let sentences = sentences.chain(recipe.role.iter_mut().map(|role| &mut role.about));
         let sentences = sentences.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
-        sentences.for_each(|sentence| *sentence = text.say(sentence).into_owned());
+        sentences.for_each(|sentence| *sentence = text.localize_text(sentence).into_owned());
         recipe
     }
 
@@ -227,7 +227,7 @@ pub fn lacks_claim(profile: &Value, claim: &str) -> bool {
 /// The recipes of this build, read once.
 static BUILT_IN: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
     let read = |text| read(text).expect("a test reads each recipe");
-    ALL.iter().map(|(name, text)| (*name, read(text))).collect()
+    RECIPE_FILES.iter().map(|(name, text)| (*name, read(text))).collect()
 });
 
 /// All recipes, by name.
@@ -236,25 +236,29 @@ pub fn all() -> impl Iterator<Item = (&'static str, Recipe)> {
 }
 
 pub fn find(name: &str) -> Option<Recipe> {
-    known(name).cloned()
+    built_in_recipe(name).cloned()
 }
 
 /// Borrows the built-in recipe of this name, which saves copies on pages that use many recipes.
-pub fn known(name: &str) -> Option<&'static Recipe> {
+pub fn built_in_recipe(name: &str) -> Option<&'static Recipe> {
     BUILT_IN.get(name)
 }
 
 /// Borrows all built-in recipes, keyed by name.
-pub fn all_known() -> &'static BTreeMap<&'static str, Recipe> {
+pub fn built_in_recipes() -> &'static BTreeMap<&'static str, Recipe> {
     &BUILT_IN
 }
 
 /// The name of a recipe that is similar to `name`.
-pub fn nearest(name: &str) -> Option<&'static str> {
-    let scores = ALL.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
+pub fn suggest_name(name: &str) -> Option<&'static str> {
+    let scores = RECIPE_FILES.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
     scores.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(score, _)| *score >= 0.85).map(|(_, known)| known)
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{RecipeError as Mistake, RenderContext as Filling, SettingCondition as When, connect as wanted};
+pub use self::{
+    AddressCount as Addresses, RecipeError as Mistake, RecipeValues as Values, RenderContext as Filling,
+    SettingCondition as When, built_in_recipe as known, built_in_recipes as all_known, connect as wanted,
+    suggest_name as nearest,
+};

@@ -1,4 +1,4 @@
-//! Quotes values for the syntax of a setting, since a group may be called `it's "us"`.
+//! Quotes and escapes values for the syntax of an app's configuration file, because names may contain quotes.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -39,7 +39,7 @@ pub enum QuoteContext {
 
 impl QuoteContext {
     /// The kind of quotes that are still open at the end of this partial line.
-    pub fn after(line: &str) -> QuoteContext {
+    pub fn at_end_of(line: &str) -> QuoteContext {
         let (mut within, mut is_escaped) = (QuoteContext::Nothing, false);
         for char in line.chars() {
             within = match (within, char) {
@@ -57,7 +57,7 @@ impl QuoteContext {
 
 impl Syntax {
     /// The opening and closing delimiters of a comment in this syntax.
-    pub fn comment(self) -> (&'static str, &'static str) {
+    pub fn comment_delimiters(self) -> (&'static str, &'static str) {
         match self {
             Syntax::Html => ("<!-- ", " -->"),
             Syntax::Php => ("// ", ""),

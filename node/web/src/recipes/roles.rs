@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use symbolon_core::state::{Client, View};
 
-use super::{Recipe, Values, known};
+use super::{Recipe, RecipeValues, built_in_recipe};
 
 /// How a user loses a role in the app after being removed from the role's group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -50,7 +50,7 @@ impl Recipe {
     }
 
     /// The groups of the app's default access rule; `None` if the app is for all users.
-    pub fn admitted_groups(&self, chosen: &Values) -> Option<BTreeSet<String>> {
+    pub fn admitted_groups(&self, chosen: &RecipeValues) -> Option<BTreeSet<String>> {
         let groups = self.role.iter().map(|role| chosen.get(&role.name).unwrap_or(&role.group).clone());
         self.requires_role().then(|| groups.collect())
     }
@@ -67,7 +67,7 @@ impl Recipe {
 /// The groups for which a registered app is set up; `None` if it is for all users, or has no built-in recipe.
 pub fn admitted_groups(client: &Client) -> Option<BTreeSet<String>> {
     let chosen = client.recipe.as_ref()?;
-    known(chosen.get("recipe")?)?.admitted_groups(chosen)
+    built_in_recipe(chosen.get("recipe")?)?.admitted_groups(chosen)
 }
 
 /// The groups for which an app is set up, if an existing user belongs to none of them.

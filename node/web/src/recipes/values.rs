@@ -7,7 +7,7 @@ use symbolon_core::uri;
 use symbolon_server_base::crypto::provider as crypto;
 
 use super::connect::id_and_prefix;
-use super::{FilledSetting, Recipe, Values};
+use super::{FilledSetting, Recipe, RecipeValues};
 
 /// The stand-in for a client secret, which is shown only once.
 pub const SECRET_PLACEHOLDER: &str = "THE_SECRET";
@@ -18,15 +18,15 @@ const MAX_PRIVATE_CA_CERTS: usize = 5;
 
 /// The values that every recipe has. `metadata` is this server's discovery document. `place` is the server's display
 /// name, which defaults to its host.
-pub fn common(metadata: &Value, place: Option<String>, addresses: &[String]) -> Values {
+pub fn base_values(metadata: &Value, place: Option<String>, addresses: &[String]) -> RecipeValues {
     let texts = metadata.as_object().into_iter().flatten();
-    let mut values: Values =
+    let mut values: RecipeValues =
         texts.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect();
     let issuer = values.get("issuer").cloned().unwrap_or_default();
     let host = |address: &str| uri::authority(address).to_owned();
     values.insert("discovery".into(), format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')));
     values.insert("issuer_host".into(), host(&issuer));
-    values.insert("random".into(), random());
+    values.insert("random".into(), random_key());
     values.insert("place".into(), place.unwrap_or_else(|| host(&issuer)));
     if let Some(address) = addresses.first() {
         values.insert("host".into(), host(address));
@@ -49,13 +49,13 @@ pub fn read_private_ca(path: &Path) -> Option<String> {
 }
 
 /// Generates a random key, for apps that need a secret of their own.
-pub fn random() -> String {
+pub fn random_key() -> String {
     crypto::production().bytes::<16>().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// The values for an app that is already registered. Its secrets were shown only once, so stand-ins replace them.
-pub fn redacted_values(recipe: &Recipe, id: &str) -> Values {
-    let mut values = Values::from([("random".to_owned(), RANDOM_KEY_PLACEHOLDER.to_owned())]);
+pub fn redacted_values(recipe: &Recipe, id: &str) -> RecipeValues {
+    let mut values = RecipeValues::from([("random".to_owned(), RANDOM_KEY_PLACEHOLDER.to_owned())]);
     for client in &recipe.client {
         let (id, dot) = id_and_prefix(id, &client.suffix);
         values.insert(format!("{dot}id"), id);
@@ -66,7 +66,7 @@ pub fn redacted_values(recipe: &Recipe, id: &str) -> Values {
 
 /// The secrets that appear in none of the settings, by name. They cannot be retrieved later, so they are shown
 /// separately.
-pub fn omitted_secrets<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
+pub fn omitted_secrets<'a>(values: &'a RecipeValues, all: &[FilledSetting]) -> Vec<(&'a String, &'a String)> {
     let is_included = |secret: &str| {
         let in_fields = |filled: &FilledSetting| filled.fields.iter().any(|(_, value)| value.contains(secret));
         all.iter().any(|filled| filled.text.contains(secret) || in_fields(filled))
@@ -75,7 +75,7 @@ pub fn omitted_secrets<'a>(values: &'a Values, all: &[FilledSetting]) -> Vec<(&'
 }
 
 /// Generic settings for an app without a recipe, derived from its registration.
-pub fn generic_settings(values: &Values, client: &Value) -> FilledSetting {
+pub fn generic_settings(values: &RecipeValues, client: &Value) -> FilledSetting {
     // A client that uses only client credentials never signs users in.
     let signs_in_users = client["grant_types"] != json!(["client_credentials"]);
     let fields = [
@@ -104,6 +104,7 @@ pub fn generic_settings(values: &Values, client: &Value) -> FilledSetting {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    RANDOM_KEY_PLACEHOLDER as NO_RANDOM, SECRET_PLACEHOLDER as NO_SECRET, generic_settings as general,
-    omitted_secrets as left_out, read_private_ca as authority_in, redacted_values as shown_once,
+    RANDOM_KEY_PLACEHOLDER as NO_RANDOM, SECRET_PLACEHOLDER as NO_SECRET, base_values as common,
+    generic_settings as general, omitted_secrets as left_out, random_key as random, read_private_ca as authority_in,
+    redacted_values as shown_once,
 };

@@ -19,7 +19,7 @@ pub(super) struct Element {
 }
 
 impl Element {
-    pub fn is(&self, namespace: &str, name: &str) -> bool {
+    pub fn has_name(&self, namespace: &str, name: &str) -> bool {
         self.name.namespace.as_deref() == Some(namespace) && self.name.local_name == name
     }
 
@@ -39,12 +39,12 @@ impl Element {
     }
 
     pub fn children<'a>(&'a self, namespace: &'a str, name: &'a str) -> impl Iterator<Item = &'a Element> {
-        self.children.iter().filter(move |child| child.is(namespace, name))
+        self.children.iter().filter(move |child| child.has_name(namespace, name))
     }
 }
 
 /// The value of an `xs:boolean`.
-pub(super) fn boolean(text: &str) -> Option<bool> {
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
     match text {
         "true" | "1" => Some(true),
         "false" | "0" => Some(false),

@@ -7,7 +7,7 @@ use symbolon_core::apps::saml::{EMAIL_FORMAT, METADATA_NAMESPACE as MD, POST_BIN
 use symbolon_core::config::MAX_SAML_METADATA_BYTES;
 
 use super::ParseError;
-use super::document::{self, Element, boolean};
+use super::document::{self, Element, parse_boolean};
 
 /// The fields with the names of the required attributes, and of the optional ones.
 pub const REQUESTED_FIELDS: [&str; 2] = ["saml_required_attributes", "saml_optional_attributes"];
@@ -20,10 +20,11 @@ const SAML1_NAME_FORMAT: &str = "urn:mace:shibboleth:1.0:attributeNamespace:uri"
 /// The document exceeds a limit, or does not describe one service provider that accepts the HTTP-POST binding.
 pub fn parse_metadata(text: &str) -> Result<Map<String, Value>, ParseError> {
     let root = document::parse(text, MAX_SAML_METADATA_BYTES)?;
-    if matches!(root.local_name(), "EntityDescriptor" | "EntitiesDescriptor") && !root.is(MD, root.local_name()) {
+    if matches!(root.local_name(), "EntityDescriptor" | "EntitiesDescriptor") && !root.has_name(MD, root.local_name())
+    {
         return Err(ParseError::WrongNamespace);
     }
-    let entities: Vec<&Element> = match root.is(MD, "EntityDescriptor") {
+    let entities: Vec<&Element> = match root.has_name(MD, "EntityDescriptor") {
         true => vec![&root],
         false => root.children(MD, "EntityDescriptor").collect(),
     };
@@ -32,7 +33,7 @@ pub fn parse_metadata(text: &str) -> Result<Map<String, Value>, ParseError> {
     let services = provider.children(MD, "AssertionConsumerService");
     let mut services: Vec<&Element> = services.filter(|it| it.attribute("Binding") == Some(POST_BINDING)).collect();
     // The default is the first service that is marked as such, or else the first that is not marked otherwise.
-    services.sort_by_key(|service| match service.attribute("isDefault").and_then(boolean) {
+    services.sort_by_key(|service| match service.attribute("isDefault").and_then(parse_boolean) {
         Some(true) => 0,
         None => 1,
         Some(false) => 2,
@@ -43,7 +44,7 @@ pub fn parse_metadata(text: &str) -> Result<Map<String, Value>, ParseError> {
     let mut fields = Map::new();
     fields.insert("saml_entity_id".into(), json!(entity_id));
     fields.insert("saml_acs_urls".into(), json!(urls));
-    fields.insert("saml_acs_indexes".into(), json!(distinct(&indexes.unwrap_or_default())));
+    fields.insert("saml_acs_indexes".into(), json!(make_indexes_unique(&indexes.unwrap_or_default())));
     let formats: Vec<&str> = provider.children(MD, "NameIDFormat").map(Element::text).collect();
     if formats == [EMAIL_FORMAT] {
         fields.insert("saml_name_id".into(), json!("email"));
@@ -66,7 +67,7 @@ fn requested_attributes(provider: &Element) -> [BTreeSet<&str>; 2] {
         // Many providers also list each attribute under its SAML 1 name, and would receive every value twice.
         let twin = attribute.attribute("FriendlyName").filter(|_| is_saml1(attribute)).and_then(|it| saml2.get(it));
         let name = twin.copied().or(attribute.attribute("Name")).filter(|name| !name.is_empty());
-        match attribute.attribute("isRequired").and_then(boolean) {
+        match attribute.attribute("isRequired").and_then(parse_boolean) {
             Some(true) => required.extend(name),
             Some(false) | None => optional.extend(name),
         }
@@ -76,7 +77,7 @@ fn requested_attributes(provider: &Element) -> [BTreeSet<&str>; 2] {
 }
 
 /// Some service providers repeat an index. The first service keeps it, and each other one gets the lowest free index.
-fn distinct(indexes: &[&str]) -> Vec<String> {
+fn make_indexes_unique(indexes: &[&str]) -> Vec<String> {
     let mut free = (0..=u16::MAX).map(|index| index.to_string()).filter(|index| !indexes.contains(&index.as_str()));
     let mut seen = BTreeSet::new();
     indexes

@@ -7,7 +7,7 @@ use symbolon_core::apps::saml::{ASSERTION_NAMESPACE, AuthnRequest, PROTOCOL_NAME
 use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
 
 use super::ParseError;
-use super::document::{self, Element, boolean};
+use super::document::{self, Element, parse_boolean};
 
 /// How a request arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,13 +43,13 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, ParseError> {
 }
 
 fn read(root: &Element) -> Option<AuthnRequest> {
-    if !root.is(PROTOCOL_NAMESPACE, "AuthnRequest") || root.attribute("Version") != Some("2.0") {
+    if !root.has_name(PROTOCOL_NAMESPACE, "AuthnRequest") || root.attribute("Version") != Some("2.0") {
         return None;
     }
     let mut issuers = root.children(ASSERTION_NAMESPACE, "Issuer");
     let issuer = issuers.next().filter(|_| issuers.next().is_none())?;
     let text = |element: &Element, name| element.attribute(name).filter(|it| !it.is_empty()).map(str::to_owned);
-    let flag = |name| root.attribute(name).map_or(Some(false), boolean);
+    let flag = |name| root.attribute(name).map_or(Some(false), parse_boolean);
     let contexts = root.children(PROTOCOL_NAMESPACE, "RequestedAuthnContext");
     let classes = contexts.flat_map(|context| context.children(ASSERTION_NAMESPACE, "AuthnContextClassRef"));
     Some(AuthnRequest {

@@ -1,4 +1,4 @@
-//! A validated value for a section, which can be tested or saved.
+//! Validates a proposed value for a settings section, so that it can be tested or saved.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,7 @@ use symbolon_core::state::{
     self, CollectionValue, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection, View,
 };
 use symbolon_core::uri;
-use symbolon_server_base::config::fields::{Upload, fields, to_json};
+use symbolon_server_base::config::fields::{UploadKind, fields, to_json};
 use symbolon_server_base::config::sections::{self, LocalSection};
 use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
 use symbolon_server_base::crypto::secret_text;
@@ -28,12 +28,12 @@ use zeroize::Zeroizing;
 use crate::setup::branding::Logo;
 
 /// The keys with addresses to which nodes connect.
-const ADDRESSES: [&str; 7] =
+const ADDRESS_KEYS: [&str; 7] =
     ["server", "oauth_token_url", "urls", "issuer", "base_url", "token_endpoint", "userinfo_endpoint"];
 
 /// What happens to the keys that a request omits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
+pub enum UpdateMode {
     /// They return to their defaults, except for secrets.
     Replace,
     /// They keep their stored values.
@@ -42,7 +42,7 @@ pub enum Mode {
 
 /// The complete settings of a section, which the parsers of the configuration file accept.
 #[derive(Clone)]
-pub struct Candidate {
+pub struct SectionCandidate {
     update: SectionUpdate,
     parsed: Box<Settings>,
 }
@@ -54,7 +54,7 @@ struct EncodedCandidate {
     values: BTreeMap<String, Value>,
 }
 
-impl Candidate {
+impl SectionCandidate {
     /// Combines submitted values with the cluster's value of the section. An omitted secret keeps its stored value if
     /// the server and account that it belongs to are unchanged.
     ///
@@ -64,11 +64,11 @@ impl Candidate {
         view: &View,
         section: &SectionName,
         values: &BTreeMap<String, Value>,
-        mode: Mode,
-    ) -> Result<Candidate, Invalid> {
+        mode: UpdateMode,
+    ) -> Result<SectionCandidate, Invalid> {
         let mut update = empty_update(section);
         let stored = view.section(section);
-        if let Some(stored) = stored.filter(|_| mode == Mode::Patch) {
+        if let Some(stored) = stored.filter(|_| mode == UpdateMode::Patch) {
             if stored.is_suspended && !values.contains_key("allowed_groups") {
                 let problem = "must be set, because concurrent changes have no allowed group in common";
                 return Err(Invalid::new("allowed_groups", problem));
@@ -81,11 +81,11 @@ impl Candidate {
         if let Some(stored) = stored {
             update.settings.keep_secrets(section, &stored.settings, |key| !values.contains_key(key))?;
         }
-        Ok(Candidate::validate(update)?.replacing(view))
+        Ok(SectionCandidate::validate(update)?.replacing(view))
     }
 
     /// A section of this node's own configuration, with the contents of the files that it names.
-    pub(super) fn of_local(section: &SectionName, local: LocalSection) -> Result<Candidate, Invalid> {
+    pub(super) fn from_local(section: &SectionName, local: LocalSection) -> Result<SectionCandidate, Invalid> {
         let mut update = SectionUpdate { settings: local.settings, ..empty_update(section) };
         let mut contents = BTreeMap::new();
         for (key, path) in &local.files {
@@ -93,20 +93,20 @@ impl Candidate {
             contents.insert((*key).to_owned(), Value::String(read_file(key, path).map_err(invalid)?));
         }
         apply(&mut update, &contents)?;
-        Candidate::validate(update)
+        SectionCandidate::validate(update)
     }
 
     /// Marks the candidate as the successor of the section's current value.
-    pub(super) fn replacing(mut self, view: &View) -> Candidate {
+    pub(super) fn replacing(mut self, view: &View) -> SectionCandidate {
         self.update.based_on = view.section(&self.update.section).map(|stored| stored.settings.clone());
         self
     }
 
-    fn validate(update: SectionUpdate) -> Result<Candidate, Invalid> {
+    fn validate(update: SectionUpdate) -> Result<SectionCandidate, Invalid> {
         let settings = &update.settings;
         state::Value::of(&StoredSection { settings: settings.clone(), ..StoredSection::default() })?;
         let parsed = Box::new(sections::parse(&update.section, settings)?);
-        for key in ADDRESSES {
+        for key in ADDRESS_KEYS {
             let mut addresses = settings.list(key).iter().map(String::as_str).chain([settings.text(key)]);
             if addresses.any(is_link_local) {
                 return Err(Invalid::new(key, "must not be a link-local address"));
@@ -120,7 +120,7 @@ impl Candidate {
             }
             ca => drop(tls::for_pem("ca", ca).map_err(|problem| Invalid::new("ca", problem))?),
         }
-        Ok(Candidate { update, parsed })
+        Ok(SectionCandidate { update, parsed })
     }
 
     /// The name of the section.
@@ -159,20 +159,20 @@ impl Candidate {
         Zeroizing::new(serde_json::to_vec(&encoded).expect("JSON values can be encoded"))
     }
 
-    /// Decodes [`Candidate::to_bytes`], and validates the result by this build's rules.
+    /// Decodes [`SectionCandidate::to_bytes`], and validates the result by this build's rules.
     ///
     /// # Errors
     /// The bytes are malformed, or a key is unknown or invalid.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Candidate, Invalid> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<SectionCandidate, Invalid> {
         let malformed = || Invalid::new("section", "the query does not contain a known section");
         let EncodedCandidate { section, values } = serde_json::from_slice(bytes).map_err(|_| malformed())?;
         let mut update = empty_update(&SectionName::parse(&section).ok_or_else(malformed)?);
         apply(&mut update, &values)?;
-        Candidate::validate(update)
+        SectionCandidate::validate(update)
     }
 }
 
-impl fmt::Debug for Candidate {
+impl fmt::Debug for SectionCandidate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Candidate").field(self.section()).field(&self.update.settings).finish()
     }
@@ -200,10 +200,10 @@ fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result
         settings.values.remove(key);
         let image = if key == "dark_logo" { &mut update.dark_logo } else { &mut update.logo };
         match field.read(value).map_err(|problem| Invalid::new(field.key, problem))? {
-            Some(SettingValue::Text(text)) if field.upload == Some(Upload::Image) => {
-                *image = Some(logo(field.key, &text)?)
+            Some(SettingValue::Text(text)) if field.upload == Some(UploadKind::Image) => {
+                *image = Some(decode_logo(field.key, &text)?)
             }
-            None if field.upload == Some(Upload::Image) => *image = None,
+            None if field.upload == Some(UploadKind::Image) => *image = None,
             Some(SettingValue::Text(text)) if field.is_secret => drop(settings.secrets.insert(key.clone(), text)),
             Some(value) => drop(settings.values.insert(key.clone(), value)),
             None => {}
@@ -212,7 +212,7 @@ fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result
     sections::normalize(&update.section, settings)
 }
 
-fn logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
+fn decode_logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
     let bytes = STANDARD.decode(base64.split_ascii_whitespace().collect::<String>());
     let logo = SiteLogo { bytes: bytes.map_err(|_| Invalid::new(key, "must be an image file in base64"))? };
     logo.check().map_err(|invalid| Invalid { field: key.into(), ..invalid })?;

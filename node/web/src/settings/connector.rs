@@ -25,7 +25,8 @@ impl NetworkConnector {
 
 impl Connector for NetworkConnector {
     fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
-        SmtpRelay::of(&Settings { mail: mail.clone(), ..self.node.clone() }).map_err(|problem| problem.to_string())
+        SmtpRelay::from_settings(&Settings { mail: mail.clone(), ..self.node.clone() })
+            .map_err(|problem| problem.to_string())
     }
 
     fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
@@ -35,6 +36,6 @@ impl Connector for NetworkConnector {
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
         let directory = DirectorySettings { hbac_host: host_of(&self.node.issuer), ..directory.clone() };
-        Ldap::of(&directory).map_err(|problem| problem.to_string())
+        Ldap::from_settings(&directory).map_err(|problem| problem.to_string())
     }
 }

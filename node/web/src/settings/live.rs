@@ -14,14 +14,14 @@ use symbolon_server_base::ports::{BlockingPool, BoxFuture, Connector, DeliveryEr
 use symbolon_server_base::runtime::handle::Handle;
 use zeroize::Zeroizing;
 
-use super::Candidate;
+use super::SectionCandidate;
 use crate::setup::branding::{Branding, Logo};
 
 const EXPOSED_WHILE_QUEUED: &str =
     "a restricted API token changed the mail settings while this link was queued: create a new link";
 
 /// A client for a section; `Ok(None)` if the node's own port serves it.
-type Client<T> = Result<Option<Arc<T>>, String>;
+type SectionClient<T> = Result<Option<Arc<T>>, String>;
 
 /// The settings that apply on this node.
 pub struct LiveSettings {
@@ -33,8 +33,8 @@ pub struct LiveSettings {
     pub backup_failure: ArcSwapOption<String>,
     own_directory: Option<Arc<dyn Directory>>,
     pub(super) own_branding: Arc<Branding>,
-    relay: SectionCache<Client<dyn Relay>>,
-    directory: SectionCache<Client<dyn Directory>>,
+    relay: SectionCache<SectionClient<dyn Relay>>,
+    directory: SectionCache<SectionClient<dyn Directory>>,
     branding: SectionCache<Arc<Branding>>,
 }
 
@@ -104,9 +104,9 @@ impl LiveSettings {
     ///
     /// # Errors
     /// A file cannot be read, or the section is not valid as a cluster-wide setting.
-    pub fn local_candidate(&self, section: &SectionName) -> Result<Option<Candidate>, Invalid> {
+    pub fn local_candidate(&self, section: &SectionName) -> Result<Option<SectionCandidate>, Invalid> {
         let local = self.node_settings().and_then(|node| node.local_sections().remove(section));
-        let candidate = local.map(|local| Candidate::of_local(section, local)).transpose()?;
+        let candidate = local.map(|local| SectionCandidate::from_local(section, local)).transpose()?;
         Ok(candidate.map(|candidate| candidate.replacing(&self.handle.view())))
     }
 
@@ -125,8 +125,8 @@ impl LiveSettings {
             let parsed = parse(&SectionName::Pages, section).unwrap_or_else(|_| Settings::blank());
             Arc::new(Branding {
                 name: parsed.pages_name,
-                logo: view.site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
-                dark_logo: view.dark_site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
+                logo: view.site_logo().and_then(|logo| Logo::from_bytes(logo.bytes.clone()).ok()),
+                dark_logo: view.dark_site_logo().and_then(|logo| Logo::from_bytes(logo.bytes.clone()).ok()),
                 accent: parsed.pages_accent,
                 help: parsed.pages_help,
                 ..Branding::clone(&self.own_branding)
@@ -134,13 +134,13 @@ impl LiveSettings {
         })
     }
 
-    fn cluster_directory(&self, view: &View) -> Client<dyn Directory> {
+    fn cluster_directory(&self, view: &View) -> SectionClient<dyn Directory> {
         let Some(section) = view.applied_section(&SectionName::Directory) else { return Ok(None) };
         let build = || self.connector.directory(&parse(&SectionName::Directory, section)?.directory);
         self.directory.get(section, |_| true, build)
     }
 
-    fn cluster_relay(&self, view: &View) -> Client<dyn Relay> {
+    fn cluster_relay(&self, view: &View) -> SectionClient<dyn Relay> {
         let Some(section) = view.applied_section(&SectionName::Mail) else { return Ok(None) };
         self.relay.get(section, |_| true, || self.connector.relay(&parse(&SectionName::Mail, section)?.mail))
     }

@@ -6,9 +6,13 @@ mod connector;
 mod live;
 mod report;
 
-pub use self::candidate::{Candidate, Mode};
+pub use self::candidate::{SectionCandidate, UpdateMode};
 pub use self::connector::NetworkConnector;
 pub use self::live::LiveSettings;
 pub use self::report::SUSPENDED_WARNING;
 pub(crate) use self::report::cluster_warnings;
-pub use symbolon_server_base::config::fields::{Field, Upload, fields};
+pub use symbolon_server_base::config::fields::{SectionField, UploadKind, fields};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{SectionCandidate as Candidate, SectionField as Field, UpdateMode as Mode, UploadKind as Upload};

@@ -23,12 +23,12 @@ impl LiveSettings {
     }
 
     /// A section as it applies on this node; `None` for a provider that does not exist.
-    pub fn describe(&self, name: &SectionName) -> Option<SettingsSection> {
-        self.describe_in(&self.handle.view(), name)
+    pub fn describe_section(&self, name: &SectionName) -> Option<SettingsSection> {
+        self.describe_section_in(&self.handle.view(), name)
     }
 
-    /// Like [`Self::describe`], for a given state.
-    pub(crate) fn describe_in(&self, view: &View, name: &SectionName) -> Option<SettingsSection> {
+    /// Like [`Self::describe_section`], for a given state.
+    pub(crate) fn describe_section_in(&self, view: &View, name: &SectionName) -> Option<SettingsSection> {
         let (source, mut section, images) = if view.is_overridden(name) {
             let local = self.node_settings().and_then(|node| node.local_sections().remove(name)).unwrap_or_default();
             let mut section = without_secrets(&local.settings);

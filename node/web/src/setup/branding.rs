@@ -78,7 +78,7 @@ impl Branding {
             accent: settings.pages_accent,
             languages,
             help,
-            home: Deployment::of(&settings.file),
+            home: Deployment::detect(&settings.file),
         })
     }
 
@@ -102,14 +102,14 @@ impl Logo {
     pub fn read(path: &Path) -> Result<Logo, Error> {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MAX_LOGO_BYTES + 1).read_to_end(&mut bytes)?;
-        Logo::of(bytes)
+        Logo::from_bytes(bytes)
     }
 
     /// Checks the content of a logo.
     ///
     /// # Errors
     /// The content is too large, or is not a supported image type.
-    pub fn of(bytes: Vec<u8>) -> Result<Logo, Error> {
+    pub fn from_bytes(bytes: Vec<u8>) -> Result<Logo, Error> {
         let invalid = |message: String| Error::new(ErrorKind::InvalidData, message);
         if bytes.len() as u64 > MAX_LOGO_BYTES {
             return Err(invalid(format!("is larger than {} KiB", MAX_LOGO_BYTES >> 10)));

@@ -17,7 +17,7 @@ const IMAGE_BINARY: &str = "/usr/bin/symbolon";
 const ID_DIGITS: usize = 12;
 
 /// A shell expression that prints the address at which others most likely reach the machine.
-const ADDRESS: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
+const HOST_ADDRESS_EXPRESSION: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
 
 /// Where a node runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub enum InstallMethod {
 
 impl Deployment {
     /// Detects how this process's node is deployed, given its configuration file.
-    pub fn of(config: &Path) -> Deployment {
+    pub fn detect(config: &Path) -> Deployment {
         let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
         if !config.parent().is_some_and(|dir| SYSTEM_DIRS.map(Path::new).contains(&dir)) {
             return Deployment::Elsewhere(config);
@@ -82,7 +82,7 @@ impl Deployment {
     }
 
     /// The ways in which Symbolon may be installed on another machine. The most likely is the one used on this machine.
-    pub fn others(&self) -> [InstallMethod; 3] {
+    pub fn install_methods(&self) -> [InstallMethod; 3] {
         use InstallMethod::{Compose, Package, Program};
         match self {
             Deployment::Machine => [Package, Compose, Program],
@@ -94,18 +94,23 @@ impl Deployment {
 
 impl InstallMethod {
     /// The commands by which a new machine joins with this invitation.
-    pub fn join(self, invitation: &str) -> String {
+    pub fn join_commands(self, invitation: &str) -> String {
         let invitation = shell_quote(invitation);
         match self {
             InstallMethod::Package => {
-                format!(r"printf 'SYMBOLON_HTTP__ADDRESS=https://%s\nSYMBOLON_JOIN=%s\n' {ADDRESS} {invitation}")
-                    + " | sudo tee -a /etc/default/symbolon\nsudo systemctl restart symbolon"
+                format!(
+                    r"printf 'SYMBOLON_HTTP__ADDRESS=https://%s\nSYMBOLON_JOIN=%s\n' {HOST_ADDRESS_EXPRESSION} {invitation}"
+                ) + " | sudo tee -a /etc/default/symbolon\nsudo systemctl restart symbolon"
             }
             InstallMethod::Compose => {
                 let names = r"SYMBOLON_NAME=%s\nSYMBOLON_ADDRESS=https://%s\nSYMBOLON_JOIN=%s\n";
-                format!("printf '{names}' \"$(hostname)\" {ADDRESS} {invitation} >> .env\ndocker compose up -d")
+                format!(
+                    "printf '{names}' \"$(hostname)\" {HOST_ADDRESS_EXPRESSION} {invitation} >> .env\ndocker compose up -d"
+                )
             }
-            InstallMethod::Program => format!("symbolon serve --listen {ADDRESS}:8443 --join {invitation}"),
+            InstallMethod::Program => {
+                format!("symbolon serve --listen {HOST_ADDRESS_EXPRESSION}:8443 --join {invitation}")
+            }
         }
     }
 }

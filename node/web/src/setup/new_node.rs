@@ -1,4 +1,4 @@
-//! The files of a new node, as `symbolon init` and a first start make them. Nothing here replaces a file.
+//! Generates the files of a new node, for `symbolon init` and the setup page. It never overwrites a file.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub struct InitialConfig<'a> {
 
 impl InitialConfig<'_> {
     /// The file `symbolon.toml`.
-    pub fn text(&self) -> String {
+    pub fn to_toml(&self) -> String {
         let text = |value: &str| toml::Value::String(value.to_owned()).to_string();
         let issuer = match self.issuer {
             Some(issuer) => format!("issuer = {}", text(issuer)),
@@ -100,8 +100,8 @@ pub fn users_toml(name: &str, hash: &str) -> String {
 }
 
 /// The validity of a new node's certificate, which the node renews by itself.
-pub(super) fn first_validity() -> Validity {
-    authority::from_now(SystemClock::default().now().wall, authority::LIFETIME)
+pub(super) fn initial_certificate_validity() -> Validity {
+    authority::validity_from_now(SystemClock::default().now().wall, authority::LIFETIME)
 }
 
 /// A new node's CA and server certificates and their keys, in PEM.
@@ -118,9 +118,9 @@ impl TlsFiles {
     ///
     /// # Errors
     /// An error of `rcgen`.
-    pub fn make(ca: &CertificateAuthority, name: &str, settings: &Settings) -> Result<TlsFiles, rcgen::Error> {
+    pub fn generate(ca: &CertificateAuthority, name: &str, settings: &Settings) -> Result<TlsFiles, rcgen::Error> {
         let pair = authority::new_key()?;
-        let cert = ca.issue(name, authority::hosts(settings), &pair, first_validity())?;
+        let cert = ca.issue(name, authority::node_hosts(settings), &pair, initial_certificate_validity())?;
         let (ca_cert, ca_key) = (ca.certificate.clone(), ca.key());
         Ok(TlsFiles { ca_key, ca_cert, cert, key: Zeroizing::new(pair.serialize_pem()) })
     }

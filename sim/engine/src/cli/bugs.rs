@@ -9,7 +9,7 @@ use clap::Args;
 use super::CommandStatus;
 use crate::mutant_search::{Detection, SearchOutcome, find_mutant};
 use crate::report::out;
-use crate::seed_runner::{command, quietly, resolve_names};
+use crate::seed_runner::{command_line, resolve_names, without_panic_output};
 use crate::world::{Bug, Plan as _, World};
 
 /// The bugs to plant, and how long to look for each.
@@ -38,15 +38,15 @@ impl MutantsCommand {
             }
             let Some(world) = world.with_bug(Some(name)) else { continue };
             let SearchOutcome { catch, runs, spent } =
-                quietly(|| find_mutant(&world, self.from, Duration::from_secs(self.seconds)));
+                without_panic_output(|| find_mutant(&world, self.from, Duration::from_secs(self.seconds)));
             let Some(Detection { seed, plan, failure }) = catch else {
                 writeln!(out, "{name:<26} NOT CAUGHT in {runs} runs, {:.0} CPU-s", spent.as_secs_f64())?;
                 status = CommandStatus::Badly;
                 continue;
             };
             writeln!(out, "{name:<26} {:<12} {:>8.2} CPU-s", failure.check, spent.as_secs_f64())?;
-            let failure = quietly(|| resolve_names(&world, &plan, failure)).sentence(plan.nodes());
-            writeln!(out, "    {}\n    {failure}", command(&world, "replay", &seed.to_string()))?;
+            let failure = without_panic_output(|| resolve_names(&world, &plan, failure)).describe(plan.nodes());
+            writeln!(out, "    {}\n    {failure}", command_line(&world, "replay", &seed.to_string()))?;
         }
         Ok(status)
     }

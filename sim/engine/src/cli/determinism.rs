@@ -13,12 +13,12 @@ use clap::Args;
 
 use super::{CommandStatus, UsageError};
 use crate::report::out;
-use crate::seed_runner::{Program, Seeds, quietly, run_one};
+use crate::seed_runner::{Program, Seeds, run_one, without_panic_output};
 use crate::world::{RunMode, World};
 
 /// The seeds to compare, and the builds that run them.
 #[derive(Args)]
-pub struct Determinism {
+pub struct DeterminismCommand {
     /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..20")]
     seeds: Seeds,
@@ -32,7 +32,7 @@ pub struct Determinism {
 
 /// The seeds of the hidden command `traces`.
 #[derive(Args)]
-pub struct Traces {
+pub struct TracesCommand {
     #[arg(long)]
     seeds: Seeds,
     #[arg(long, default_value = "1")]
@@ -43,14 +43,14 @@ pub struct Traces {
 
 /// The seed of the hidden command `steps`.
 #[derive(Args)]
-pub struct Steps {
+pub struct StepsCommand {
     seed: u64,
     /// Runs these seeds first, in the same process.
     #[arg(long)]
     after: Option<Seeds>,
 }
 
-impl Determinism {
+impl DeterminismCommand {
     /// Compares the traces of the seeds in this world.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let path = std::env::current_exe().context("cannot determine the path of this program")?;
@@ -81,7 +81,7 @@ impl Determinism {
     }
 }
 
-impl Traces {
+impl TracesCommand {
     /// Prints the hash of each run, in the order in which the runs end.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let next = AtomicU64::new(0);
@@ -89,7 +89,7 @@ impl Traces {
             let index = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|index| *index < self.seeds.count())?;
             Some(if self.descending { self.seeds.end - 1 - index } else { self.seeds.first + index })
         };
-        quietly(|| {
+        without_panic_output(|| {
             thread::scope(|scope| {
                 let (sender, traces) = mpsc::channel();
                 for sender in vec![sender; self.jobs.get()] {
@@ -104,14 +104,14 @@ impl Traces {
     }
 }
 
-impl Steps {
+impl StepsCommand {
     /// Prints every step of the run.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         for seed in self.after.iter().flat_map(|seeds| seeds.first..seeds.end) {
-            quietly(|| run_one(world, seed));
+            without_panic_output(|| run_one(world, seed));
         }
         let mut out = out();
-        for step in quietly(|| world.run(&world.draw(self.seed), RunMode::Stepwise)).steps {
+        for step in without_panic_output(|| world.run(&world.draw(self.seed), RunMode::Stepwise)).steps {
             writeln!(out, "{}  {}", &hex(&step.hash)[..16], step.what)?;
         }
         Ok(CommandStatus::Well)

@@ -10,7 +10,7 @@ use super::CommandStatus;
 use super::source::{NO_FAILURE, PlanSelection};
 use crate::explain::{ExplainBudget, Explanation, ReseedPoint, explain};
 use crate::report::{describe, out};
-use crate::seed_runner::quietly;
+use crate::seed_runner::without_panic_output;
 use crate::world::{Plan as _, World};
 
 /// The most entries of the timeline that are printed around the moment at which a failure became certain.
@@ -20,33 +20,33 @@ const BAR_WIDTH: u64 = 30;
 
 /// The failing plan, and how many runs the search may take.
 #[derive(Args)]
-pub struct Explain {
+pub struct ExplainCommand {
     #[command(flatten)]
     plan: PlanSelection,
     /// The number of points in time at which to branch the run and repeat it with different random choices.
-    #[arg(long, default_value_t = ExplainBudget::USUAL.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
+    #[arg(long, default_value_t = ExplainBudget::DEFAULT.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,
     /// The number of runs to repeat from each point in time.
-    #[arg(long, default_value_t = ExplainBudget::USUAL.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
+    #[arg(long, default_value_t = ExplainBudget::DEFAULT.salts, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     salts: u64,
 }
 
-impl Explain {
+impl ExplainCommand {
     /// Repeats the plan in this world, and prints the moment at which its failure became certain.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
         let effort = ExplainBudget { points: self.points, salts: self.salts };
         let mut out = out();
-        let Some(explanation) = quietly(|| explain(world, &plan, effort)) else {
+        let Some(explanation) = without_panic_output(|| explain(world, &plan, effort)) else {
             writeln!(out, "{NO_FAILURE}")?;
             return Ok(CommandStatus::Well);
         };
-        let failure = explanation.failure.clone().in_names(&explanation.history);
-        writeln!(out, "{}\n{}\n", self.plan.replay_command(world), failure.sentence(plan.nodes()))?;
+        let failure = explanation.failure.clone().with_plan_names(&explanation.history);
+        writeln!(out, "{}\n{}\n", self.plan.replay_command(world), failure.describe(plan.nodes()))?;
         print_failure_rates(&mut out, &explanation)?;
         print_critical_interval(&mut out, &explanation)?;
         writeln!(out, "\nEvents that led to the failure")?;
-        for sentence in quietly(|| world.inspect(&plan, None)).story {
+        for sentence in without_panic_output(|| world.inspect(&plan, None)).story {
             writeln!(out, "  {}", sentence.text)?;
         }
         Ok(CommandStatus::Badly)
@@ -88,7 +88,7 @@ fn print_critical_interval(out: &mut impl Write, explanation: &Explanation) -> R
         describe::seconds(open_ms),
         describe::seconds(certain_ms)
     )?;
-    let around = explanation.around();
+    let around = explanation.nearby_entries();
     if around.is_empty() {
         return Ok(writeln!(out, ". The timeline has no events in that interval.")?);
     }

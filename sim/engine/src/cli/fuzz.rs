@@ -13,7 +13,7 @@ use super::{CommandStatus, UsageError, all_reproduced, read_text};
 use crate::report::{out, print_note};
 use crate::seed_runner::{
     Confirmation, FailedSeed, Header, Interrupt, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario, SeedResult,
-    Seeds, Shard, StopReason, run, summary,
+    Seeds, Shard, StopReason, format_summary, run,
 };
 use crate::span::Span;
 use crate::world::World;
@@ -23,7 +23,7 @@ const MAX_JOBS: usize = 1024;
 
 /// The seeds to run, and when to stop.
 #[derive(Args)]
-pub struct Fuzz {
+pub struct FuzzCommand {
     /// A scenario to run with each seed, such as plan.toml. Without it, each seed generates a plan.
     #[arg(value_name = "FILE")]
     scenario: Option<PathBuf>,
@@ -58,22 +58,22 @@ pub(super) fn parse_jobs(text: &str) -> Result<NonZeroUsize, String> {
     jobs.ok_or_else(|| format!("the number of threads must be between 1 and {MAX_JOBS}"))
 }
 
-impl Fuzz {
+impl FuzzCommand {
     /// Runs the seeds in this world. It starts no process, so any program or test can call it.
     pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
-        self.run_config(&self.config(world, false)?)
+        self.run_config(&self.runner_config(world, false)?)
     }
 
     /// Runs the seeds in this world, and replays each failure in a fresh process. A failure that does not reproduce is
     /// reported as a simulator bug.
     ///
     /// The running program must offer [`Replay`](super::Replay) as its subcommand `replay`, followed by
-    /// [`World::arguments`]. A test binary does not: use [`Fuzz::run`] there.
+    /// [`World::arguments`]. A test binary does not: use [`FuzzCommand::run`] there.
     pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
-        self.run_config(&self.config(world, true)?)
+        self.run_config(&self.runner_config(world, true)?)
     }
 
-    fn config<W: World>(&self, world: &W, confirms: bool) -> Result<RunnerConfig<W>, UsageError> {
+    fn runner_config<W: World>(&self, world: &W, confirms: bool) -> Result<RunnerConfig<W>, UsageError> {
         let read = |file: &PathBuf| Scenario::new(world, file, read_text(file)?).map_err(UsageError);
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         if let Some(dir) = &self.keep {
@@ -90,7 +90,7 @@ impl Fuzz {
             failures: self.failures,
             confirms,
             keep: self.keep.clone(),
-            shrink: self.shrink.bound(world),
+            shrink: self.shrink.limits(world),
         })
     }
 
@@ -99,12 +99,12 @@ impl Fuzz {
         let interrupt = Interrupt::listen()?;
         let head = Header::new(config);
         if self.json {
-            print(&OutputLine::Head(head.clone()))?;
+            print_json_line(&OutputLine::Head(head.clone()))?;
         }
         let mut all_failed = Vec::new();
         let totals = run(config, &interrupt, |done, totals| {
             if let Some(done) = done {
-                let Some(failed) = FailedSeed::of(done, config) else { return Ok(()) };
+                let Some(failed) = FailedSeed::from_result(done, config) else { return Ok(()) };
                 progress.suspend(|| self.print_failure(done, &failed))?;
                 all_failed.push(failed);
             }
@@ -118,11 +118,11 @@ impl Fuzz {
             StopReason::All | StopReason::Budget | StopReason::Failures => CommandStatus::Well,
         };
         if self.json {
-            print(&OutputLine::Sum(totals))?;
+            print_json_line(&OutputLine::Sum(totals))?;
         } else {
             all_failed.sort();
             let head = Header { world: config.world.mode_name().to_owned(), ..head };
-            write!(out(), "{}", summary(&head, &all_failed, &totals))?;
+            write!(out(), "{}", format_summary(&head, &all_failed, &totals))?;
         }
         all_reproduced(&all_failed)?;
         Ok(status)
@@ -131,9 +131,9 @@ impl Fuzz {
     /// Prints a failure that was just found.
     fn print_failure(&self, done: &SeedResult, failed: &FailedSeed) -> Result<()> {
         if self.json {
-            print(&OutputLine::Failed(failed.clone()))?;
+            print_json_line(&OutputLine::Failed(failed.clone()))?;
         } else {
-            writeln!(out(), "{}\n  {}", failed.replay, failed.sentence())?;
+            writeln!(out(), "{}\n  {}", failed.replay, failed.describe())?;
             failed.simulator_bug().iter().try_for_each(|line| writeln!(out(), "  {line}"))?;
         }
         if let Some(Confirmation::Unavailable(reason)) = &done.confirmation {
@@ -152,6 +152,6 @@ impl Fuzz {
 }
 
 /// Prints one line of JSON.
-pub(super) fn print(line: &OutputLine) -> Result<()> {
+pub(super) fn print_json_line(line: &OutputLine) -> Result<()> {
     Ok(writeln!(out(), "{}", serde_json::to_string(line)?)?)
 }

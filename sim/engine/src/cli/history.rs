@@ -12,13 +12,13 @@ use super::source::{PlanSelection, PlanSource};
 use super::{CommandStatus, UsageError};
 use crate::history::{Format, export};
 use crate::report::{out, print_note};
-use crate::seed_runner::{Seeds, quietly};
+use crate::seed_runner::{Seeds, without_panic_output};
 use crate::world::{Inspection, Plan, World};
 
 /// If this many seeds at the start of a range have no client operations, the world is assumed not to record any.
 const PROBED_SEEDS: usize = 20;
 
-const PANICKED: &str = "the simulation panicked, so there is no history; replay the run to see where";
+const PANIC_MESSAGE: &str = "the simulation panicked, so there is no history; replay the run to see where";
 
 /// The runs whose client histories are exported, and the destination.
 #[derive(Args)]
@@ -57,30 +57,30 @@ impl ExportHistory {
         Ok(if passed { CommandStatus::Well } else { CommandStatus::Badly })
     }
 
-    fn format(&self) -> Format {
+    fn output_format(&self) -> Format {
         let is_edn = self.out.as_ref().and_then(|out| out.extension()) == Some(Format::Jepsen.extension().as_ref());
         self.format.unwrap_or(if is_edn { Format::Jepsen } else { Format::Porcupine })
     }
 
     /// Returns whether the run passed.
     fn export_one<W: World>(&self, world: &W, plan: &W::Plan) -> Result<bool> {
-        let run = inspect(world, plan).context(PANICKED)?;
+        let run = inspect_run(world, plan).context(PANIC_MESSAGE)?;
         if run.details.operations.is_empty() {
             let problem = match &run.verdict.failure {
                 Some(_) => UsageError(format!(
                     "the run recorded no client operations before it failed, so there is nothing to export\n{}",
-                    verdict(&run, plan)
+                    describe_outcome(&run, plan)
                 )),
-                None => no_operations("the run"),
+                None => no_operations_error("the run"),
             };
             return Err(problem.into());
         }
-        let text = export(&run.details.operations, plan.nodes(), self.format())?;
+        let text = export(&run.details.operations, plan.nodes(), self.output_format())?;
         match &self.out {
             Some(file) => write(file, &text)?,
             None => write!(out(), "{text}")?,
         }
-        print_note(&summary(&run, plan));
+        print_note(&summary_line(&run, plan));
         Ok(run.verdict.failure.is_none())
     }
 
@@ -93,16 +93,16 @@ impl ExportHistory {
             }
             None => world.draw(seed),
         };
-        let is_empty = |seed| inspect(world, &plan_of(seed)).is_some_and(|run| run.details.operations.is_empty());
+        let is_empty = |seed| inspect_run(world, &plan_of(seed)).is_some_and(|run| run.details.operations.is_empty());
         if (seeds.first..seeds.end).take(PROBED_SEEDS).all(is_empty) {
-            return Err(no_operations(&format!("the first seeds of {seeds}")).into());
+            return Err(no_operations_error(&format!("the first seeds of {seeds}")).into());
         }
         fs::create_dir_all(dir).with_context(|| format!("cannot create the directory {}", dir.display()))?;
-        let (format, mut passed) = (self.format(), true);
+        let (format, mut passed) = (self.output_format(), true);
         for seed in seeds.first..seeds.end {
             let plan = plan_of(seed);
-            let Some(run) = inspect(world, &plan) else {
-                print_note(&format!("seed {seed}: {PANICKED}"));
+            let Some(run) = inspect_run(world, &plan) else {
+                print_note(&format!("seed {seed}: {PANIC_MESSAGE}"));
                 passed = false;
                 continue;
             };
@@ -110,7 +110,7 @@ impl ExportHistory {
             let text =
                 export(&run.details.operations, plan.nodes(), format).with_context(|| format!("seed {seed}"))?;
             write(&file, &text)?;
-            print_note(&format!("{}: {}", file.display(), summary(&run, &plan)));
+            print_note(&format!("{}: {}", file.display(), summary_line(&run, &plan)));
             passed &= run.verdict.failure.is_none();
         }
         Ok(passed)
@@ -118,15 +118,15 @@ impl ExportHistory {
 }
 
 /// Runs a plan and records its details. Returns `None` if the world panics.
-fn inspect<W: World>(world: &W, plan: &W::Plan) -> Option<Inspection> {
-    quietly(|| catch_unwind(AssertUnwindSafe(|| world.inspect(plan, None)))).ok()
+fn inspect_run<W: World>(world: &W, plan: &W::Plan) -> Option<Inspection> {
+    without_panic_output(|| catch_unwind(AssertUnwindSafe(|| world.inspect(plan, None)))).ok()
 }
 
-fn no_operations(runs: &str) -> UsageError {
+fn no_operations_error(runs: &str) -> UsageError {
     UsageError(format!(
         "{runs} recorded no client operations, so there is nothing to export. Add client requests to the plan. A \
-         custom `World` must also record them in `World::inspect`, with `Details::begin_operation` and \
-         `Details::end_operation`."
+         custom `World` must also record them in `World::inspect`, with `RunDetails::begin_operation` and \
+         `RunDetails::end_operation`."
     ))
 }
 
@@ -135,16 +135,16 @@ fn write(file: &Path, text: &str) -> Result<()> {
 }
 
 /// One line with the size of the history and the engine's own verdict.
-fn summary(run: &Inspection, plan: &impl Plan) -> String {
+fn summary_line(run: &Inspection, plan: &impl Plan) -> String {
     let operations = &run.details.operations;
     let answered = operations.iter().filter(|operation| operation.returned.is_some()).count();
-    format!("{answered} of {} operations answered, {}", operations.len(), verdict(run, plan))
+    format!("{answered} of {} operations answered, {}", operations.len(), describe_outcome(run, plan))
 }
 
-fn verdict(run: &Inspection, plan: &impl Plan) -> String {
+fn describe_outcome(run: &Inspection, plan: &impl Plan) -> String {
     match (run.verdict.failure.clone(), &run.verdict.history) {
-        (Some(failure), Some(history)) => format!("FAIL {}", failure.in_names(history).sentence(plan.nodes())),
-        (Some(failure), None) => format!("FAIL {}", failure.sentence(plan.nodes())),
+        (Some(failure), Some(history)) => format!("FAIL {}", failure.with_plan_names(history).describe(plan.nodes())),
+        (Some(failure), None) => format!("FAIL {}", failure.describe(plan.nodes())),
         (None, _) => "PASS".into(),
     }
 }

@@ -6,15 +6,15 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 
-use super::fuzz::print;
+use super::fuzz::print_json_line;
 use super::source::read_text;
 use super::{CommandStatus, UsageError, all_reproduced};
 use crate::report::{out, print_note};
-use crate::seed_runner::{Header, MergedResults, OutputLine, merge as add_up, read, summary};
+use crate::seed_runner::{Header, MergedResults, OutputLine, format_summary, merge as add_up, read};
 
 /// The results to add up.
 #[derive(Args)]
-pub struct Merge {
+pub struct MergeCommand {
     /// Files with the output of `fuzz --json`, in any order.
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -23,13 +23,13 @@ pub struct Merge {
     json: bool,
 }
 
-impl Merge {
+impl MergeCommand {
     /// Adds up the results.
     pub fn run(&self) -> Result<CommandStatus> {
         self.run_with_mode_names(|name| name)
     }
 
-    /// Like [`Merge::run`]. `mode_name` converts a world's name in JSON to its name in human-readable output.
+    /// Like [`MergeCommand::run`]. `mode_name` converts a world's name in JSON to its name in human-readable output.
     pub fn run_with_mode_names(&self, mode_name: fn(&str) -> &str) -> Result<CommandStatus> {
         let mut parts = Vec::new();
         for file in &self.files {
@@ -39,12 +39,12 @@ impl Merge {
         let missing = (!head.missing.is_empty())
             .then(|| format!("the results are incomplete; missing:\n{}", head.missing.join("\n")));
         if self.json {
-            print(&OutputLine::Head(head))?;
-            failed.iter().try_for_each(|failed| print(&OutputLine::Failed(failed.clone())))?;
-            print(&OutputLine::Sum(sum))?;
+            print_json_line(&OutputLine::Head(head))?;
+            failed.iter().try_for_each(|failed| print_json_line(&OutputLine::Failed(failed.clone())))?;
+            print_json_line(&OutputLine::Sum(sum))?;
         } else {
             let head = Header { world: mode_name(&head.world).to_owned(), ..head };
-            write!(out(), "{}", summary(&head, &failed, &sum))?;
+            write!(out(), "{}", format_summary(&head, &failed, &sum))?;
         }
         match missing {
             Some(missing) if failed.is_empty() => Err(UsageError(missing).into()),

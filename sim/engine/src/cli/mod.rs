@@ -24,14 +24,14 @@ use anyhow::Result;
 use clap::{Parser, Subcommand};
 
 pub use bugs::MutantsCommand;
-pub use determinism::{Determinism, Steps, Traces};
-pub use explain::Explain;
-pub use fuzz::Fuzz;
+pub use determinism::{DeterminismCommand, StepsCommand, TracesCommand};
+pub use explain::ExplainCommand;
+pub use fuzz::FuzzCommand;
 pub use history::ExportHistory;
-pub use merge::Merge;
-pub use replay::{Replay, Timeline};
-pub use search::Search;
-pub use shrink::{Shrink, ShrinkOptions};
+pub use merge::MergeCommand;
+pub use replay::{ReplayCommand, TimelineCommand};
+pub use search::SearchCommand;
+pub use shrink::{ShrinkArgs, ShrinkOptions};
 pub use source::{PlanSource, read_text};
 
 use crate::report::{is_output_closed, print_note};
@@ -70,7 +70,7 @@ fn all_reproduced(failed: &[FailedSeed]) -> Result<(), NotReproduced> {
 }
 
 /// Turns the result of a command into its exit code, and prints the error if there is one.
-pub fn exit(program: &str, result: Result<CommandStatus>) -> ExitCode {
+pub fn to_exit_code(program: &str, result: Result<CommandStatus>) -> ExitCode {
     match result {
         Ok(CommandStatus::Well) => ExitCode::SUCCESS,
         Ok(CommandStatus::Badly) => ExitCode::FAILURE,
@@ -103,29 +103,29 @@ struct Arguments {
 #[derive(Subcommand)]
 enum EngineCommand {
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
-    Fuzz(Fuzz),
+    Fuzz(FuzzCommand),
     /// Searches for failures, guided by coverage, and saves the plan of each.
-    Search(Search),
+    Search(SearchCommand),
     /// Combines the output of `fuzz --json` from several machines.
-    Merge(Merge),
+    Merge(MergeCommand),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
-    Replay(Replay),
+    Replay(ReplayCommand),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
-    Timeline(Timeline),
+    Timeline(TimelineCommand),
     /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
     History(ExportHistory),
     /// Finds the point in time after which a failure was inevitable.
-    Explain(Explain),
+    Explain(ExplainCommand),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
-    Shrink(Shrink),
+    Shrink(ShrinkArgs),
     /// Checks that each seed produces the same trace when run alone, after other seeds, and on several threads.
-    Determinism(Determinism),
+    Determinism(DeterminismCommand),
     /// Prints the trace hash of each seed.
     #[command(hide = true)]
-    Traces(Traces),
+    Traces(TracesCommand),
     /// Prints every event of one seed's run, with a running hash of the events so far.
     #[command(hide = true)]
-    Steps(Steps),
+    Steps(StepsCommand),
     /// Enables each mutant (a deliberate bug) in turn, and searches for a seed that catches it.
     Bugs(MutantsCommand),
 }
@@ -140,7 +140,7 @@ pub fn main(world: &impl World) -> ExitCode {
             "unknown mutant {:?}; `bugs --list` lists the valid names",
             arguments.bug.unwrap_or_default()
         ));
-        return exit(world.program(), Err(problem.into()));
+        return to_exit_code(world.program(), Err(problem.into()));
     };
     let result = match arguments.verb {
         EngineCommand::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
@@ -156,12 +156,15 @@ pub fn main(world: &impl World) -> ExitCode {
         EngineCommand::Steps(steps) => steps.run(&world),
         EngineCommand::Bugs(bugs) => bugs.run(&world),
     };
-    exit(world.program(), result)
+    to_exit_code(world.program(), result)
 }
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    CommandStatus as Ended, MutantsCommand as Bugs, PlanSource as Source, ShrinkOptions as Shrinking,
-    UsageError as Misasked, read_text as text_of,
+    CommandStatus as Ended, DeterminismCommand as Determinism, ExplainCommand as Explain, FuzzCommand as Fuzz,
+    MergeCommand as Merge, MutantsCommand as Bugs, PlanSource as Source, ReplayCommand as Replay,
+    SearchCommand as Search, ShrinkArgs as Shrink, ShrinkOptions as Shrinking, StepsCommand as Steps,
+    TimelineCommand as Timeline, TracesCommand as Traces, UsageError as Misasked, read_text as text_of,
+    to_exit_code as exit,
 };

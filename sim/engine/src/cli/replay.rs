@@ -11,15 +11,15 @@ use super::source::PlanSelection;
 use crate::debugger;
 use crate::history::History;
 use crate::report::out;
-use crate::report::timeline::{Detail, timeline};
-use crate::seed_runner::{Outcome, quietly, run_one, run_plan};
-use crate::world::{Counts, Plan, RunMode, Verdict, World};
+use crate::report::timeline::{DetailLevel, timeline};
+use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
+use crate::world::{Plan, RunMode, Verdict, WorkCounts, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
-pub struct Replay {
+pub struct ReplayCommand {
     #[command(flatten)]
-    which: Timeline,
+    which: TimelineCommand,
     /// Omits the timeline, and prints only the events that led to the failure.
     #[arg(long)]
     story: bool,
@@ -33,7 +33,7 @@ pub struct Replay {
 
 /// The plan whose timeline is printed.
 #[derive(Args)]
-pub struct Timeline {
+pub struct TimelineCommand {
     #[command(flatten)]
     plan: PlanSelection,
     /// Omits rejected messages and steps that had no effect.
@@ -44,7 +44,7 @@ pub struct Timeline {
     all: bool,
 }
 
-impl Replay {
+impl ReplayCommand {
     /// Runs the plan in this world, and reports the run.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         if self.json {
@@ -57,12 +57,12 @@ impl Replay {
         let history = verdict.history.as_deref().context("the run did not record a history")?;
         let line = self.which.plan.replay_command(world);
         if let Some(file) = &self.html {
-            let page = debugger::page(world, &plan, &run, &line);
+            let page = debugger::render_page(world, &plan, &run, &line);
             std::fs::write(file, page).with_context(|| file.display().to_string())?;
         }
         let mut out = out();
         if let Some(failure) = verdict.failure.clone() {
-            writeln!(out, "FAILED: {}\n", failure.in_names(history).sentence(plan.nodes()))?;
+            writeln!(out, "FAILED: {}\n", failure.with_plan_names(history).describe(plan.nodes()))?;
         }
         if !story.is_empty() {
             writeln!(out, "Events that led to the failure")?;
@@ -72,7 +72,7 @@ impl Replay {
         writeln!(out, "{line}\n\n{}\n{}", plan.story().trim_end(), plan.size())?;
         plan.weather().iter().try_for_each(|line| writeln!(out, "{line}"))?;
         if !self.story {
-            write!(out, "\n{}", timeline(history, self.which.detail()))?;
+            write!(out, "\n{}", timeline(history, self.which.detail_level()))?;
         }
         print_verdict(&mut out, &plan, verdict, history)
     }
@@ -80,13 +80,13 @@ impl Replay {
     /// Runs the plan exactly as `fuzz` does, where a panic is a failure too, and prints the outcome as JSON.
     fn print_outcome(&self, world: &impl World) -> Result<CommandStatus> {
         let run = match self.which.plan.generating_seed() {
-            Some(seed) => quietly(|| run_one(world, seed)),
+            Some(seed) => without_panic_output(|| run_one(world, seed)),
             None => {
                 let plan = self.which.plan.read(world)?;
-                quietly(|| run_plan(world, 0, || plan))
+                without_panic_output(|| run_plan(world, 0, || plan))
             }
         };
-        let outcome = Outcome::of(&run);
+        let outcome = ReplayOutcome::from_run(&run);
         writeln!(out(), "{}", serde_json::to_string(&outcome)?)?;
         Ok(if outcome.pass { CommandStatus::Well } else { CommandStatus::Badly })
     }
@@ -100,13 +100,13 @@ fn print_verdict(
     history: &History,
 ) -> Result<CommandStatus> {
     let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    let Counts { calls, faults, delivered, events, .. } = verdict.counts;
+    let WorkCounts { calls, faults, delivered, events, .. } = verdict.counts;
     let [calls, faults, frames, events] =
         [(calls, "call"), (faults, "fault"), (delivered, "frame"), (events, "event")]
             .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
     writeln!(out, "\n{calls}, {faults}, {frames} delivered, {events}\ntrace {hash}")?;
     if let Some(failure) = verdict.failure.clone() {
-        writeln!(out, "FAIL {}", failure.in_names(history).sentence(plan.nodes()))?;
+        writeln!(out, "FAIL {}", failure.with_plan_names(history).describe(plan.nodes()))?;
         return Ok(CommandStatus::Badly);
     }
     match verdict.converged_ms {
@@ -116,12 +116,12 @@ fn print_verdict(
     Ok(CommandStatus::Well)
 }
 
-impl Timeline {
-    fn detail(&self) -> Detail {
+impl TimelineCommand {
+    fn detail_level(&self) -> DetailLevel {
         match (self.brief, self.all) {
-            (true, _) => Detail::Brief,
-            (_, true) => Detail::All,
-            (false, false) => Detail::Usual,
+            (true, _) => DetailLevel::Brief,
+            (_, true) => DetailLevel::All,
+            (false, false) => DetailLevel::Usual,
         }
     }
 
@@ -129,7 +129,7 @@ impl Timeline {
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let verdict = world.run(&self.plan.read(world)?, RunMode::WithHistory);
         if let Some(history) = &verdict.history {
-            write!(out(), "{}", timeline(history, self.detail()))?;
+            write!(out(), "{}", timeline(history, self.detail_level()))?;
         }
         Ok(if verdict.failure.is_none() { CommandStatus::Well } else { CommandStatus::Badly })
     }

@@ -17,12 +17,14 @@ use serde::Serialize;
 use super::fuzz::parse_jobs;
 use super::shrink::{ShrinkOptions, parse_budget};
 use super::{CommandStatus, NotReproduced, UsageError, read_text};
-use crate::failure::sentence;
+use crate::failure::describe_failure;
 use crate::mutant_search::thread_cpu_time;
 use crate::report::{out, print_note};
 use crate::rng::KeyedRng;
 use crate::search::Explorer;
-use crate::seed_runner::{Confirmation, Interrupt, Run, Scenario, confirm_file, quietly, replay_file, run_plan};
+use crate::seed_runner::{
+    Confirmation, Interrupt, Run, Scenario, confirm_file, replay_file, run_plan, without_panic_output,
+};
 use crate::shrink::{ShrinkLimits, shrink};
 use crate::span::Span;
 use crate::world::{Plan, Verdict, World};
@@ -34,7 +36,7 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 /// Where to start, and when to stop.
 #[derive(Args)]
-pub struct Search {
+pub struct SearchCommand {
     /// A scenario to search around, such as plan.toml. Without it, the search starts from generated plans.
     #[arg(value_name = "FILE")]
     scenario: Option<PathBuf>,
@@ -66,14 +68,14 @@ pub struct Search {
 /// A line of the JSON output.
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-enum Line<'a> {
-    Found(&'a Finding),
+enum JsonLine<'a> {
+    Found(&'a SavedFailure),
     Searched { world: &'a str, from: u64, runs: u64, failed_runs: u64, points: u64, cpu_ms: u64, interrupted: bool },
 }
 
 /// A failure and its file.
 #[derive(Serialize)]
-struct Finding {
+struct SavedFailure {
     check: &'static str,
     at_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +96,7 @@ struct Finding {
 
 /// What the threads of a search share.
 struct SearchState<'a, W> {
-    options: &'a Search,
+    options: &'a SearchCommand,
     world: &'a W,
     /// The text of the scenario. Plans cannot be shared between threads.
     scenario: Option<String>,
@@ -112,19 +114,19 @@ struct SearchState<'a, W> {
     checks: Mutex<BTreeSet<&'static str>>,
 }
 
-impl Search {
+impl SearchCommand {
     /// Searches in this world. It starts no process, so any program or test can call it.
     pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
-        self.search(world, false)
+        self.run_search(world, false)
     }
 
     /// Searches in this world, and replays the file of each failure in a fresh process. The running program must offer
     /// `replay`, as for [`Fuzz::run_and_confirm`](super::Fuzz::run_and_confirm).
     pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
-        self.search(world, true)
+        self.run_search(world, true)
     }
 
-    fn search<W: World>(&self, world: &W, confirms: bool) -> Result<CommandStatus> {
+    fn run_search<W: World>(&self, world: &W, confirms: bool) -> Result<CommandStatus> {
         let read = |file: &PathBuf| {
             let text = read_text(file)?;
             Scenario::new(world, file, text.clone()).map(|_| text).map_err(UsageError)
@@ -146,7 +148,7 @@ impl Search {
             cpu_us: AtomicU64::default(),
             checks: Mutex::default(),
         };
-        let found = quietly(|| shared.run_jobs())?;
+        let found = without_panic_output(|| shared.run_jobs())?;
         shared.print_totals()?;
         match found.iter().filter(|found| found.reproduced == Some(false)).count() {
             0 if !found.is_empty() => Ok(CommandStatus::Badly),
@@ -156,11 +158,11 @@ impl Search {
         }
     }
 
-    fn print(&self, found: &Finding) -> Result<()> {
+    fn print_failure(&self, found: &SavedFailure) -> Result<()> {
         if self.json {
-            writeln!(out(), "{}", serde_json::to_string(&Line::Found(found))?)?;
+            writeln!(out(), "{}", serde_json::to_string(&JsonLine::Found(found))?)?;
         } else {
-            let failure = sentence(found.check, found.at_ms, found.node.as_deref(), &found.what);
+            let failure = describe_failure(found.check, found.at_ms, found.node.as_deref(), &found.what);
             writeln!(out(), "{}\n  {failure}", found.replay)?;
             if let Some(how) = &found.divergence {
                 writeln!(out(), "  SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}")?;
@@ -173,34 +175,34 @@ impl Search {
 
 impl<W: World> SearchState<'_, W> {
     /// Runs the threads, and prints each failure as soon as it is saved.
-    fn run_jobs(&self) -> Result<Vec<Finding>> {
+    fn run_jobs(&self) -> Result<Vec<SavedFailure>> {
         let jobs = self.options.jobs.or(thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
         thread::scope(|scope| {
             let (sender, results) = mpsc::channel();
             for job in 0..jobs as u64 {
                 let sender = sender.clone();
-                scope.spawn(move || self.work(job, &sender));
+                scope.spawn(move || self.run_worker(job, &sender));
             }
             drop(sender);
             let mut all = Vec::new();
             loop {
                 match results.recv_timeout(PROGRESS_EVERY) {
                     Ok(found) => {
-                        let printed = found.and_then(|found| self.options.print(&found).map(|()| found));
+                        let printed = found.and_then(|found| self.options.print_failure(&found).map(|()| found));
                         all.push(printed.inspect_err(|_| self.stop.store(true, Relaxed))?);
                     }
-                    Err(RecvTimeoutError::Timeout) => print_note(&self.totals()),
+                    Err(RecvTimeoutError::Timeout) => print_note(&self.format_totals()),
                     Err(RecvTimeoutError::Disconnected) => return Ok(all),
                 }
             }
         })
     }
 
-    fn work(&self, job: u64, results: &Sender<Result<Finding>>) {
+    fn run_worker(&self, job: u64, results: &Sender<Result<SavedFailure>>) {
         let from = self.options.from;
-        let start = if job == 0 { from } else { KeyedRng::of(from, job).word() };
+        let start = if job == 0 { from } else { KeyedRng::new(from, job).to_u64() };
         let mut explorer = match self.scenario.as_ref().and_then(|text| W::Plan::read("", text).ok()) {
-            Some(scenario) => Explorer::around(self.world, start, scenario),
+            Some(scenario) => Explorer::from_scenario(self.world, start, scenario),
             None => Explorer::new(self.world, start),
         };
         while self.claim_run() {
@@ -236,14 +238,14 @@ impl<W: World> SearchState<'_, W> {
 
     /// Saves the plan of a failed run that took `elapsed`. The plan is written before it is shrunk, so that a second
     /// Ctrl-C does not lose it. A failure that does not reproduce is not shrunk.
-    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<Finding> {
+    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<SavedFailure> {
         let file =
             self.options.keep.join(format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex()));
         let mut run = Run { seed: 0, node: None, verdict };
         let mut confirmation = self.write(&file, &plan, &run, elapsed)?;
         let (mut plan, mut remarks) = (plan, Vec::new());
         if !matches!(confirmation, Some(Confirmation::Diverged(_))) {
-            if let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.bound(self.world)) {
+            if let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.limits(self.world)) {
                 let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
                 remarks.push(format!("shrunk from {} to {} steps{limit}", plan.acts(), shrunk.plan.acts()));
                 plan = shrunk.plan;
@@ -266,7 +268,7 @@ impl<W: World> SearchState<'_, W> {
             None => (None, None),
         };
         let failure = run.verdict.failure.context("the run has failed")?;
-        Ok(Finding {
+        Ok(SavedFailure {
             check: failure.check,
             at_ms: failure.at_ms,
             node: run.node,
@@ -286,7 +288,7 @@ impl<W: World> SearchState<'_, W> {
         Ok(self.confirms.then(|| confirm_file(self.world, file, run, elapsed)))
     }
 
-    fn totals(&self) -> String {
+    fn format_totals(&self) -> String {
         let [runs, failed, points, cpu_us] =
             [&self.runs, &self.failed_runs, &self.points, &self.cpu_us].map(|count| count.load(Relaxed));
         format!("{runs} runs in {:.1} CPU-s, {points} coverage points, {failed} failed", cpu_us as f64 / 1e6)
@@ -296,9 +298,9 @@ impl<W: World> SearchState<'_, W> {
         let interrupted = self.interrupt.is_set();
         if !self.options.json {
             let suffix = if interrupted { " (interrupted)" } else { "" };
-            return Ok(writeln!(out(), "{} mode: {}{suffix}", self.world.mode_name(), self.totals())?);
+            return Ok(writeln!(out(), "{} mode: {}{suffix}", self.world.mode_name(), self.format_totals())?);
         }
-        let line = Line::Searched {
+        let line = JsonLine::Searched {
             world: self.world.name(),
             from: self.options.from,
             runs: self.runs.load(Relaxed),

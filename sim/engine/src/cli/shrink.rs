@@ -9,14 +9,14 @@ use clap::Args;
 use super::source::{NO_FAILURE, PlanSelection};
 use super::{CommandStatus, UsageError};
 use crate::report::{out, print_note};
-use crate::seed_runner::quietly;
+use crate::seed_runner::without_panic_output;
 use crate::shrink::{ShrinkLimits, ShrinkResult, replayable_text, shrink};
 use crate::span::Span;
 use crate::world::{Plan, RunMode, World};
 
 /// The plan to shrink.
 #[derive(Args)]
-pub struct Shrink {
+pub struct ShrinkArgs {
     #[command(flatten)]
     plan: PlanSelection,
     /// Writes the shrunk plan to this file instead of standard output.
@@ -40,7 +40,7 @@ pub struct ShrinkOptions {
 
 impl ShrinkOptions {
     /// The limits for shrinking: those from the command line, or else the world's defaults.
-    pub fn bound(&self, world: &impl World) -> ShrinkLimits {
+    pub fn limits(&self, world: &impl World) -> ShrinkLimits {
         let ShrinkLimits { runs, time } = world.bound();
         let time = self.shrink_budget.map_or(time, |Span(time)| time);
         ShrinkLimits { runs: self.shrink_runs.unwrap_or(runs), time }
@@ -53,13 +53,13 @@ pub(super) fn parse_budget(text: &str) -> Result<Span, String> {
         .ok_or_else(|| "expected a whole number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
 }
 
-impl Shrink {
+impl ShrinkArgs {
     /// Shrinks the plan in this world.
     pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
         replayable_text(&plan).map_err(UsageError)?;
-        let written = quietly(|| {
-            let shrunk = shrink(world, &plan, self.shrinking.bound(world))?;
+        let written = without_panic_output(|| {
+            let shrunk = shrink(world, &plan, self.shrinking.limits(world))?;
             let text = shrunk.plan.text();
             Some((summarize(world, &plan, &shrunk, &text), text))
         });
@@ -87,6 +87,6 @@ fn summarize<W: World>(world: &W, plan: &W::Plan, shrunk: &ShrinkResult<W::Plan>
     };
     let written = W::Plan::read("", text).unwrap_or_else(|_| shrunk.plan.clone());
     let verdict = world.run(&written, RunMode::WithHistory);
-    let failure = verdict.failure.zip(verdict.history).map(|(failure, history)| failure.in_names(&history));
-    format!("{smaller}: {}", failure.unwrap_or_else(|| shrunk.failure.clone()).sentence(written.nodes()))
+    let failure = verdict.failure.zip(verdict.history).map(|(failure, history)| failure.with_plan_names(&history));
+    format!("{smaller}: {}", failure.unwrap_or_else(|| shrunk.failure.clone()).describe(written.nodes()))
 }

@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::UsageError;
 use crate::report::print_note;
-use crate::seed_runner::{command, replay, replay_file};
+use crate::seed_runner::{command_line, replay_command, replay_file};
 use crate::world::{Plan, World};
 
 /// The message printed when a command requires a failing plan, but the plan passes.
@@ -90,8 +90,8 @@ impl PlanSelection {
     /// The command that runs the same plan again.
     pub(super) fn replay_command(&self, world: &impl World) -> String {
         match (&self.plan, self.seed) {
-            (PlanSource::Seed(seed), None) => replay(world, None, *seed),
-            (PlanSource::Seed(plan), Some(seed)) => command(world, "replay", &format!("{plan} --seed {seed}")),
+            (PlanSource::Seed(seed), None) => replay_command(world, None, *seed),
+            (PlanSource::Seed(plan), Some(seed)) => command_line(world, "replay", &format!("{plan} --seed {seed}")),
             (PlanSource::File(file), seed) => replay_file(world, file, seed),
         }
     }

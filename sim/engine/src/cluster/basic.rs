@@ -1,6 +1,6 @@
-//! The basic cluster world, whose plans are [`Script`]s.
+//! A basic cluster simulation with a fixed set of faults. Its plans are [`Script`]s.
 
-use super::simulation::Rules;
+use super::simulation::SimulationKind;
 use super::{CallOf, Script, Simulation, System};
 use crate::world::{Bug, Inspection, Reseed, RunMode, Verdict, World};
 
@@ -14,7 +14,7 @@ pub struct Cluster<S>(Simulation<S>);
 impl<S> Cluster<S> {
     /// Creates the simulated world for this system, with no mutant enabled.
     pub fn new(system: S) -> Cluster<S> {
-        Cluster(Simulation { rules: Rules::Basic, ..Simulation::new(system) })
+        Cluster(Simulation { rules: SimulationKind::Basic, ..Simulation::new(system) })
     }
 }
 
@@ -42,7 +42,7 @@ impl<S: System> World for Cluster<S> {
     }
 
     fn draw(&self, seed: u64) -> Self::Plan {
-        Script::generate(seed, |chance| self.0.system.draw(chance))
+        Script::generate(seed, |rng| self.0.system.draw(rng))
     }
 
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {

@@ -1,7 +1,7 @@
 //! Derives a new plan from a run that guided search kept. The run stays the same up to the branching time.
 
-use super::mix::{CallGenerator, pick, quick_restart};
-use super::{Action, FaultMix, Schedule, Scheduled, Trigger};
+use super::mix::{CallGenerator, pick_weighted, quick_restart};
+use super::{Action, FaultMix, Schedule, ScheduledStep, Trigger};
 use crate::search::Branch;
 use crate::span::Span;
 
@@ -10,7 +10,7 @@ const MAX_ADDED: u64 = 4;
 /// Added steps follow the branching time by at most this much.
 const WINDOW_MS: u64 = 2048;
 
-pub(super) fn branch<C: Clone>(
+pub(super) fn branch_plan<C: Clone>(
     from: &Branch<'_, Schedule<C>>,
     mix: &FaultMix,
     call: CallGenerator<'_, C>,
@@ -25,22 +25,23 @@ pub(super) fn branch<C: Clone>(
     if is_full || rng.at(0).permille(300) {
         plan.steps.retain(|step| step.at.ms() <= from.at_ms);
     }
-    if let Some(moment) = from.moment(rng.at(1)).filter(|_| mix.crash_after > 0 && rng.at(2).permille(600)) {
+    if let Some(moment) = from.pick_crash_point(rng.at(1)).filter(|_| mix.crash_after > 0 && rng.at(2).permille(600))
+    {
         let next = match moment.is_write {
             true if rng.at(3).permille(500) => Trigger::Write,
             true => Trigger::Written,
             false => Trigger::Send,
         };
         let crash = Action::CrashAfter { next, lasts: quick_restart(rng.at(4)) };
-        plan.steps.push(Scheduled::new(Span::of_ms(moment.at_ms), Some(&plan.nodes[moment.node]), crash));
+        plan.steps.push(ScheduledStep::new(Span::from_ms(moment.at_ms), Some(&plan.nodes[moment.node]), crash));
     }
-    let kinds = mix.weights(plan.nodes.len());
+    let kinds = mix.step_weights(plan.nodes.len());
     for rng in (0..rng.at(5).between(0, MAX_ADDED)).map(|number| rng.at(6).at(number)) {
         let at_ms = from.at_ms + rng.at(0).between(1, WINDOW_MS >> rng.at(1).below(8));
-        plan.steps.push(mix.step(pick(&kinds, rng.at(2))?, at_ms, &plan.nodes, rng.at(3), call));
+        plan.steps.push(mix.generate_step(pick_weighted(&kinds, rng.at(2))?, at_ms, &plan.nodes, rng.at(3), call));
     }
     plan.steps.sort_by_key(|step| step.at);
     let last_ms = plan.steps.last().map_or(0, |step| step.at.ms());
-    plan.until = plan.until.max(Span::of_ms(last_ms.max(from.at_ms) + WINDOW_MS / 2));
+    plan.until = plan.until.max(Span::from_ms(last_ms.max(from.at_ms) + WINDOW_MS / 2));
     Some(plan)
 }

@@ -1,9 +1,9 @@
-//! The fault mix: how a seed generates a plan.
+//! Generates a random plan from a seed, using a weighted mix of requests and faults.
 
 use std::ops::RangeInclusive;
 
 use super::schedule::{MAX_DRIFT_PPM, MAX_NODES};
-use super::{Action, Conditions, Schedule, Scheduled, Trigger};
+use super::{Action, Conditions, Schedule, ScheduledStep, Trigger};
 use crate::faults::random_split;
 use crate::rng::KeyedRng;
 use crate::span::{ClockShift, Span};
@@ -91,19 +91,19 @@ impl Default for FaultMix {
     fn default() -> FaultMix {
         FaultMix {
             nodes: 2..=5,
-            duration: Span::of_ms(8000),
+            duration: Span::from_ms(8000),
             steps: 40,
-            fault_length: Span::of_ms(3000),
+            fault_length: Span::from_ms(3000),
             conditions: Conditions {
-                latency: Span::of_ms(120),
-                commit: Span::of_ms(100),
+                latency: Span::from_ms(120),
+                commit: Span::from_ms(100),
                 lost: 300,
                 twice: 100,
                 slow: 200,
-                slow_by: Span::of_ms(1000),
+                slow_by: Span::from_ms(1000),
                 torn: 1000,
             },
-            clock_offset: Span::of_ms(5000),
+            clock_offset: Span::from_ms(5000),
             clock_drift_ppm: 100_000,
             call: 20,
             crash: 4,
@@ -156,7 +156,7 @@ impl FaultMix {
     }
 
     /// The kinds of step that a cluster of this size can have, with their weights.
-    pub(super) fn weights(&self, nodes: usize) -> Vec<(StepKind, u32)> {
+    pub(super) fn step_weights(&self, nodes: usize) -> Vec<(StepKind, u32)> {
         let between_nodes = u32::from(nodes > 1);
         let all = [
             (StepKind::Call, self.call),
@@ -179,20 +179,26 @@ impl FaultMix {
     }
 
     /// Generates the plan of a seed.
-    pub(super) fn plan<C>(&self, seed: u64, call: CallGenerator<'_, C>) -> Schedule<C> {
-        let rng = KeyedRng::of(seed, 3);
+    pub(super) fn generate_plan<C>(&self, seed: u64, call: CallGenerator<'_, C>) -> Schedule<C> {
+        let rng = KeyedRng::new(seed, 3);
         let count = rng.at(0).between(*self.nodes.start() as u64, *self.nodes.end() as u64) as usize;
         let nodes: Vec<String> = (1..=count.clamp(1, MAX_NODES)).map(|number| format!("n{number}")).collect();
         // Short plans are cheaper, and their failures are easier to read.
         let until_ms = (self.duration.ms() >> rng.at(1).below(3)).max(1);
-        let mut kinds = self.weights(nodes.len());
+        let mut kinds = self.step_weights(nodes.len());
         kinds.retain(|(kind, _)| {
             let key = if *kind == StepKind::BackUp { StepKind::Restore } else { *kind };
             key == StepKind::Call || rng.at(2).at(key as u64).permille(500)
         });
         let step = |number: u64| {
             let rng = rng.at(3).at(number);
-            Some(self.step(pick(&kinds, rng.at(0))?, rng.at(1).below(until_ms), &nodes, rng.at(2), call))
+            Some(self.generate_step(
+                pick_weighted(&kinds, rng.at(0))?,
+                rng.at(1).below(until_ms),
+                &nodes,
+                rng.at(2),
+                call,
+            ))
         };
         let mut steps: Vec<_> = (0..rng.at(4).between(self.steps.min(1), self.steps)).filter_map(step).collect();
         steps.sort_by_key(|step| step.at);
@@ -201,7 +207,7 @@ impl FaultMix {
             // TOML integers are signed.
             seed: seed & (u64::MAX >> 1),
             nodes,
-            until: Span::of_ms(until_ms),
+            until: Span::from_ms(until_ms),
             conditions: self.generate_conditions(rng.at(5)),
             steps,
         }
@@ -209,7 +215,7 @@ impl FaultMix {
 
     fn generate_conditions(&self, rng: KeyedRng) -> Conditions {
         let max = self.conditions;
-        let span = |key: u64, max: Span| Span::of_ms(rng.at(key).between(1, max.ms()));
+        let span = |key: u64, max: Span| Span::from_ms(rng.at(key).between(1, max.ms()));
         let rate = |key: u64, max: u64| match rng.at(key).permille(500) {
             true => rng.at(key).at(0).between(0, max.min(1000)),
             false => 0,
@@ -226,15 +232,15 @@ impl FaultMix {
     }
 
     /// Generates one step of this kind.
-    pub(super) fn step<C>(
+    pub(super) fn generate_step<C>(
         &self,
         kind: StepKind,
         at_ms: u64,
         nodes: &[String],
         rng: KeyedRng,
         call: CallGenerator<'_, C>,
-    ) -> Scheduled<C> {
-        let lasts = Span::of_ms(rng.at(0).between(1, self.fault_length.ms() >> rng.at(1).below(3).pow(2)));
+    ) -> ScheduledStep<C> {
+        let lasts = Span::from_ms(rng.at(0).between(1, self.fault_length.ms() >> rng.at(1).below(3).pow(2)));
         let action = match kind {
             StepKind::Call => Action::Call(call(rng.at(2))),
             StepKind::Crash => Action::Crash(lasts),
@@ -245,35 +251,35 @@ impl FaultMix {
             }
             StepKind::Pause => Action::Pause(lasts),
             StepKind::Isolate => Action::Isolate(lasts),
-            StepKind::Partition => Action::Partition { groups: sides(nodes, rng.at(2)).into(), lasts },
+            StepKind::Partition => Action::Partition { groups: partition_sides(nodes, rng.at(2)).into(), lasts },
             StepKind::OneWay => {
-                let [from, to] = sides(nodes, rng.at(2));
+                let [from, to] = partition_sides(nodes, rng.at(2));
                 Action::OneWay { from, to, lasts }
             }
             // Clocks start at 0, and cannot show an earlier time.
             StepKind::Clock => {
-                Action::Clock(ClockShift(rng.at(2).around(self.clock_offset.ms()).max(-(at_ms as i64))))
+                Action::Clock(ClockShift(rng.at(2).plus_or_minus(self.clock_offset.ms()).max(-(at_ms as i64))))
             }
-            StepKind::Drift => Action::Drift(rng.at(2).around(self.clock_drift_ppm.min(MAX_DRIFT_PPM as u64))),
+            StepKind::Drift => Action::Drift(rng.at(2).plus_or_minus(self.clock_drift_ppm.min(MAX_DRIFT_PPM as u64))),
             StepKind::FreezeClock => Action::FreezeClock(lasts),
-            StepKind::SlowDisk => Action::SlowDisk { by: Span::of_ms(rng.at(2).between(1, lasts.ms())), lasts },
+            StepKind::SlowDisk => Action::SlowDisk { by: Span::from_ms(rng.at(2).between(1, lasts.ms())), lasts },
             StepKind::FailWrites => Action::FailWrites(lasts),
             StepKind::LoseDisk => Action::LoseDisk(lasts),
             StepKind::BackUp => Action::BackUp,
             StepKind::Restore => Action::Restore(lasts),
         };
         let node = &nodes[rng.at(3).below(nodes.len() as u64) as usize];
-        Scheduled::new(Span::of_ms(at_ms), (!action.is_between_nodes()).then_some(node), action)
+        ScheduledStep::new(Span::from_ms(at_ms), (!action.is_between_nodes()).then_some(node), action)
     }
 }
 
 /// The downtime after a triggered crash.
 pub(super) fn quick_restart(rng: KeyedRng) -> Span {
-    Span::of_ms(rng.at(0).between(1, QUICK_RESTART_MS >> rng.at(1).below(5)))
+    Span::from_ms(rng.at(0).between(1, QUICK_RESTART_MS >> rng.at(1).below(5)))
 }
 
 /// Picks a kind by weight. `None` if there is none.
-pub(super) fn pick(kinds: &[(StepKind, u32)], rng: KeyedRng) -> Option<StepKind> {
+pub(super) fn pick_weighted(kinds: &[(StepKind, u32)], rng: KeyedRng) -> Option<StepKind> {
     let mut left = rng.below(kinds.iter().map(|(_, weight)| u64::from(*weight)).sum());
     for (kind, weight) in kinds {
         match left.checked_sub(u64::from(*weight)) {
@@ -285,7 +291,7 @@ pub(super) fn pick(kinds: &[(StepKind, u32)], rng: KeyedRng) -> Option<StepKind>
 }
 
 /// Splits at least two nodes into two sides. A bridge, which reaches both sides, is on neither.
-fn sides(nodes: &[String], rng: KeyedRng) -> [Vec<String>; 2] {
+fn partition_sides(nodes: &[String], rng: KeyedRng) -> [Vec<String>; 2] {
     let groups = random_split(rng, nodes.len());
     let only = |side: usize| -> Vec<String> {
         let own = groups[side].iter().filter(|node| !groups[1 - side].contains(node));

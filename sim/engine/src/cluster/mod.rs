@@ -19,10 +19,10 @@ pub use check::{Check, Nodes, Request};
 pub use machine::{Effect, Event, Machine};
 pub use mix::FaultMix;
 pub use plan::{FaultProfile, Script, ScriptAction, ScriptStep};
-pub use schedule::{Action, Conditions, Schedule, Scheduled, Trigger};
+pub use schedule::{Action, Conditions, Schedule, ScheduledStep, Trigger};
 pub use simulation::{Liveness, Simulation};
 pub use system::{CallOf, DiskOf, System};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{FaultProfile as Weather, ScriptAction as Deed, ScriptStep as Act};
+pub use self::{FaultProfile as Weather, ScheduledStep as Scheduled, ScriptAction as Deed, ScriptStep as Act};

@@ -80,33 +80,33 @@ pub enum ScriptAction<C> {
 
 impl Default for FaultProfile {
     fn default() -> FaultProfile {
-        FaultProfile { latency: Span::of_ms(10), commit: Span::of_ms(2), lost: 0, twice: 0 }
+        FaultProfile { latency: Span::from_ms(10), commit: Span::from_ms(2), lost: 0, twice: 0 }
     }
 }
 
 impl<C> Script<C> {
     /// Generates the plan for a seed. `call` generates client requests.
     pub(super) fn generate(seed: u64, call: impl Fn(KeyedRng) -> C) -> Script<C> {
-        let rng = KeyedRng::of(seed, 1);
+        let rng = KeyedRng::new(seed, 1);
         let nodes: Vec<String> = (1..=rng.at(1).between(2, 5)).map(|number| format!("n{number}")).collect();
         let is_lossy = rng.at(2).permille(700);
         let weather = FaultProfile {
-            latency: Span::of_ms(rng.at(3).between(5, 120)),
-            commit: Span::of_ms(rng.at(4).between(1, 200)),
+            latency: Span::from_ms(rng.at(3).between(5, 120)),
+            commit: Span::from_ms(rng.at(4).between(1, 200)),
             lost: if is_lossy { rng.at(5).below(300) } else { 0 },
             twice: if is_lossy { rng.at(6).below(100) } else { 0 },
         };
         let act = |number: u64| {
             let rng = rng.at(7).at(number);
-            let duration = Span::of_ms(rng.at(3).between(10, 2_000));
+            let duration = Span::from_ms(rng.at(3).between(10, 2_000));
             let deed = match rng.at(2).below(10) {
                 0 => ScriptAction::Crash(duration),
                 1 => ScriptAction::Cut(duration),
-                2 => ScriptAction::Clock(ClockShift(rng.at(4).around(5_000))),
+                2 => ScriptAction::Clock(ClockShift(rng.at(4).plus_or_minus(5_000))),
                 _ => ScriptAction::Call(call(rng.at(5))),
             };
             let on = nodes[rng.at(1).below(nodes.len() as u64) as usize].clone();
-            ScriptStep { at: Span::of_ms(rng.at(0).below(FAULT_PHASE_MS)), on, deed }
+            ScriptStep { at: Span::from_ms(rng.at(0).below(FAULT_PHASE_MS)), on, deed }
         };
         let mut acts: Vec<ScriptStep<C>> = (0..rng.at(8).between(1, MAX_STEPS)).map(act).collect();
         acts.sort_by_key(|act| act.at);
@@ -114,7 +114,7 @@ impl<C> Script<C> {
             story: format!("Generated from seed {seed}."),
             seed,
             nodes,
-            until: Span::of_ms(FAULT_PHASE_MS),
+            until: Span::from_ms(FAULT_PHASE_MS),
             weather,
             acts,
         }
@@ -179,7 +179,7 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
             |plan| plan.weather.twice = 0,
             |plan| plan.weather.latency = FaultProfile::default().latency,
             |plan| plan.weather.commit = FaultProfile::default().commit,
-            |plan| plan.until = Span::of_ms(plan.acts.last().map_or(0, |act| act.at.ms()) + 1),
+            |plan| plan.until = Span::from_ms(plan.acts.last().map_or(0, |act| act.at.ms()) + 1),
         ]
     }
 

@@ -1,10 +1,10 @@
 //! The simulated cluster as a [`World`], with its settings.
 
-use super::run::{Record, run};
+use super::run::{RecordingMode, run};
 use super::system::has_requests;
 use super::{CallOf, FaultMix, Schedule, System, branch, story};
-use crate::history::Details;
-use crate::panics::quietly;
+use crate::history::RunDetails;
+use crate::panics::without_panic_output;
 use crate::search::{Branch, Exploration};
 use crate::span::Span;
 use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
@@ -16,7 +16,7 @@ use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
 pub struct Simulation<S> {
     pub(super) system: S,
     pub(super) bug: Option<&'static str>,
-    pub(super) rules: Rules,
+    pub(super) rules: SimulationKind,
     pub(super) mix: FaultMix,
     pub(super) liveness: Liveness,
     pub(super) build: Build,
@@ -24,7 +24,7 @@ pub struct Simulation<S> {
 
 /// Which world a run belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rules {
+pub(super) enum SimulationKind {
     /// [`Cluster`](super::Cluster): fixed random draws, no probes, and the first correct agreement ends the run.
     Basic,
     Full,
@@ -49,9 +49,9 @@ pub struct Liveness {
 impl Default for Liveness {
     fn default() -> Liveness {
         Liveness {
-            deadline: Span::of_ms(30_000),
-            retry: Span::of_ms(500),
-            stable_for: Span::of_ms(1000),
+            deadline: Span::from_ms(30_000),
+            retry: Span::from_ms(500),
+            stable_for: Span::from_ms(1000),
             converges_when_idle: true,
         }
     }
@@ -61,7 +61,7 @@ impl<S> Simulation<S> {
     /// Creates the simulation of a system, with the default settings and without a mutant.
     pub fn new(system: S) -> Simulation<S> {
         let (mix, liveness, build) = Default::default();
-        Simulation { system, bug: None, rules: Rules::Full, mix, liveness, build }
+        Simulation { system, bug: None, rules: SimulationKind::Full, mix, liveness, build }
     }
 
     /// Configures the plans that seeds generate. Times are limited to 400 days.
@@ -90,7 +90,7 @@ impl<S> Simulation<S> {
 
 impl<S: System> Simulation<S> {
     /// The mix, without requests if the system has none.
-    fn mix(&self) -> FaultMix {
+    fn fault_mix(&self) -> FaultMix {
         FaultMix { call: if has_requests::<S>() { self.mix.call } else { 0 }, ..self.mix.clone() }
     }
 }
@@ -127,35 +127,37 @@ impl<S: System> World for Simulation<S> {
     }
 
     fn draw(&self, seed: u64) -> Self::Plan {
-        self.mix().plan(seed, &|rng| self.system.draw(rng))
+        self.fault_mix().generate_plan(seed, &|rng| self.system.draw(rng))
     }
 
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
         let (record, reseed) = match how {
-            RunMode::Plain => (Record::Nothing, None),
-            RunMode::WithHistory => (Record::History, None),
-            RunMode::Stepwise => (Record::Trace, None),
-            RunMode::Reseeded(reseed) => (Record::Nothing, Some(reseed)),
+            RunMode::Plain => (RecordingMode::Nothing, None),
+            RunMode::WithHistory => (RecordingMode::History, None),
+            RunMode::Stepwise => (RecordingMode::Trace, None),
+            RunMode::Reseeded(reseed) => (RecordingMode::Nothing, Some(reseed)),
         };
         run(self, plan, record, reseed).verdict
     }
 
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
-        let finished = run(self, plan, Record::History, reseed);
-        let Some(log) = finished.log else { return Inspection::new(finished.verdict, Details::default()) };
-        let rerun = |plan: &Self::Plan| quietly(|| run(self, plan, Record::Nothing, reseed)).verdict.failure;
-        let story = story::story(plan, &finished.verdict, &log, rerun);
+        let finished = run(self, plan, RecordingMode::History, reseed);
+        let Some(log) = finished.log else { return Inspection::new(finished.verdict, RunDetails::default()) };
+        let rerun = |plan: &Self::Plan| {
+            without_panic_output(|| run(self, plan, RecordingMode::Nothing, reseed)).verdict.failure
+        };
+        let story = story::explain_failure(plan, &finished.verdict, &log, rerun);
         Inspection { verdict: finished.verdict, details: log.details, story }
     }
 
     fn explore(&self, plan: &Self::Plan) -> Exploration {
-        let finished = run(self, plan, Record::Coverage, None);
+        let finished = run(self, plan, RecordingMode::Coverage, None);
         let mut exploration = finished.exploration.unwrap_or_default();
         exploration.verdict = finished.verdict;
         exploration
     }
 
     fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
-        branch::branch(from, &self.mix(), &|rng| self.system.draw(rng))
+        branch::branch_plan(from, &self.fault_mix(), &|rng| self.system.draw(rng))
     }
 }

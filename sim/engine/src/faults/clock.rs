@@ -39,7 +39,7 @@ impl Clock {
 
     /// The first true time, not before `from_ms`, at which the clock shows at least `reading_ms`. `None` if it never
     /// does, as when it is frozen. The result is valid until a fault begins or ends.
-    pub fn time_of(&self, reading_ms: u64, from_ms: u64) -> Option<u64> {
+    pub fn time_of_reading(&self, reading_ms: u64, from_ms: u64) -> Option<u64> {
         if self.read(from_ms) >= reading_ms {
             return Some(from_ms);
         }

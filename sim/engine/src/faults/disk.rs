@@ -165,7 +165,7 @@ impl<D: Clone + Default> Store<D> {
     }
 
     /// Empties the disk. The backups remain.
-    pub fn lose(&mut self) {
+    pub fn wipe(&mut self) {
         self.data = D::default();
     }
 }

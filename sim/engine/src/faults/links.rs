@@ -36,12 +36,12 @@ impl LinkFaults {
     }
 
     /// Whether this link has a fault.
-    pub fn has(&self, link: Link) -> bool {
+    pub fn has_fault(&self, link: Link) -> bool {
         self.0.contains_key(&link)
     }
 
     /// Whether a link from or to this node has a fault.
-    pub fn touches(&self, node: usize) -> bool {
+    pub fn affects_node(&self, node: usize) -> bool {
         self.0.keys().any(|(from, to)| *from == node || *to == node)
     }
 }

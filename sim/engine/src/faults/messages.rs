@@ -1,4 +1,4 @@
-//! Draws the latency, loss and duplication of one message.
+//! Generates the random latency, loss and duplication of one message.
 
 use crate::rng::KeyedRng;
 
@@ -51,19 +51,19 @@ const DUPLICATE_WITHIN_MS: u64 = 200;
 
 impl MessageRates {
     /// The same latency, without slow, lost or duplicated messages.
-    pub fn healed(&self) -> MessageRates {
+    pub fn without_faults(&self) -> MessageRates {
         MessageRates { latency_ms: self.latency_ms, ..MessageRates::default() }
     }
 
     /// Draws the delivery of one message. Derive `rng` from the link and from the message's number on that link, so
     /// that traffic on other links does not change the result. This uses the keys 0, 1, 2, 4, 6 and 7 of `rng`.
-    pub fn draw(&self, rng: KeyedRng) -> Delivery {
+    pub fn generate(&self, rng: KeyedRng) -> Delivery {
         let keys = MessageKeys { slow: 0, slow_delay: 1, loss: 2, duplicate: 4, latency: 6, duplicate_delay: 7 };
-        self.draw_with_keys(rng, keys)
+        self.generate_with_keys(rng, keys)
     }
 
-    /// Like [`draw`](Self::draw), for a world whose existing seeds depend on other keys.
-    pub fn draw_with_keys(&self, rng: KeyedRng, keys: MessageKeys) -> Delivery {
+    /// Like [`generate`](Self::generate), for a world whose existing seeds depend on other keys.
+    pub fn generate_with_keys(&self, rng: KeyedRng, keys: MessageKeys) -> Delivery {
         let happens = |key: u64, rate: u64| rate > 0 && rng.at(key).permille(rate);
         let is_slow = happens(keys.slow, self.slow_permille);
         let slow_ms = if is_slow { rng.at(keys.slow_delay).between(0, self.slow_up_to_ms) } else { 0 };

@@ -35,7 +35,7 @@ impl<E> Pause<E> {
     }
 
     /// Queues the event if the process is paused. Otherwise returns it, to be handled now.
-    pub fn admit(&mut self, event: E) -> Option<E> {
+    pub fn queue_if_paused(&mut self, event: E) -> Option<E> {
         if !self.is_paused() {
             return Some(event);
         }

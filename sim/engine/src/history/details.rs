@@ -7,7 +7,7 @@ use super::{HistoryWriter, Index, MAX_ENTRIES};
 
 /// A position in a history. Many events can share a millisecond, so the counts determine the order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment {
+pub struct HistoryPosition {
     /// The true time.
     pub at_ms: u64,
     /// The number of entries in the history at this moment.
@@ -22,7 +22,7 @@ pub type Fields = Vec<(String, String)>;
 /// The details of one run. Every list is in chronological order.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Details {
+pub struct RunDetails {
     /// The changes to the nodes' states.
     pub states: Vec<StateChange>,
     /// The disk writes.
@@ -40,7 +40,7 @@ pub struct StateChange {
     /// The node.
     pub node: usize,
     /// When the fields changed.
-    pub at: Moment,
+    pub at: HistoryPosition,
     /// Each changed field with its new value, or with `None` if the node no longer has the field.
     pub changed: Vec<(String, Option<String>)>,
 }
@@ -56,9 +56,9 @@ pub struct DiskWrite {
     /// The subjects of the data, if the world sets them: indices into [`History::subjects`](super::History::subjects).
     pub about: Vec<Index>,
     /// When the node requested the write.
-    pub requested: Moment,
+    pub requested: HistoryPosition,
     /// When and how the write ended. `None` if it was pending at the end of the run.
-    pub ended: Option<(Moment, WriteOutcome)>,
+    pub ended: Option<(HistoryPosition, WriteOutcome)>,
 }
 
 /// How a write ended.
@@ -84,22 +84,26 @@ pub struct Operation {
     /// The request.
     pub input: Value,
     /// When the client sent the request.
-    pub called: Moment,
+    pub called: HistoryPosition,
     /// When the client received the response, and the response. Without one, the request may or may not have taken
     /// effect.
-    pub returned: Option<(Moment, Value)>,
+    pub returned: Option<(HistoryPosition, Value)>,
 }
 
 impl HistoryWriter {
     /// The present position in the history.
-    pub fn moment(&self) -> Moment {
-        Moment { at_ms: self.now_ms, entries: self.history.entries.len(), messages: self.history.messages.len() }
+    pub fn moment(&self) -> HistoryPosition {
+        HistoryPosition {
+            at_ms: self.now_ms,
+            entries: self.history.entries.len(),
+            messages: self.history.messages.len(),
+        }
     }
 }
 
-impl Details {
+impl RunDetails {
     /// Records all fields of a node; a node that is down has none. Returns the change, if there is one.
-    pub fn set_state(&mut self, node: usize, at: Moment, fields: Fields) -> Option<&StateChange> {
+    pub fn set_state(&mut self, node: usize, at: HistoryPosition, fields: Fields) -> Option<&StateChange> {
         self.fields.resize_with(self.fields.len().max(node + 1), Fields::new);
         let before = &self.fields[node];
         if *before == fields || self.states.len() == MAX_ENTRIES {
@@ -119,8 +123,8 @@ impl Details {
         self.states.last()
     }
 
-    /// Records that a node requests a write. Returns its index in [`Details::writes`].
-    pub fn begin_write(&mut self, node: usize, requested: Moment, what: String) -> Index {
+    /// Records that a node requests a write. Returns its index in [`RunDetails::writes`].
+    pub fn begin_write(&mut self, node: usize, requested: HistoryPosition, what: String) -> Index {
         if self.writes.len() == MAX_ENTRIES {
             return MAX_ENTRIES;
         }
@@ -129,20 +133,20 @@ impl Details {
     }
 
     /// Records how a write ended.
-    pub fn end_write(&mut self, write: Index, at: Moment, outcome: WriteOutcome) {
+    pub fn end_write(&mut self, write: Index, at: HistoryPosition, outcome: WriteOutcome) {
         if let Some(write) = self.writes.get_mut(write) {
             write.ended.get_or_insert((at, outcome));
         }
     }
 
-    /// Records that a client sends a request. Returns its index in [`Details::operations`].
-    pub fn begin_operation(&mut self, node: usize, called: Moment, input: Value) -> Index {
+    /// Records that a client sends a request. Returns its index in [`RunDetails::operations`].
+    pub fn begin_operation(&mut self, node: usize, called: HistoryPosition, input: Value) -> Index {
         self.operations.push(Operation { node, input, called, returned: None });
         self.operations.len() - 1
     }
 
     /// Records the response to a request.
-    pub fn end_operation(&mut self, operation: Index, at: Moment, output: Value) {
+    pub fn end_operation(&mut self, operation: Index, at: HistoryPosition, output: Value) {
         if let Some(operation) = self.operations.get_mut(operation) {
             operation.returned.get_or_insert((at, output));
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Moment, Operation};
+use super::{HistoryPosition, Operation};
 
 /// The file format of an exported client history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -32,14 +32,14 @@ impl Format {
 /// The index of an operation whose response was recorded before its request. This is a bug in the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "client operation {0} returns before it is called; pass the current moment to `Details::begin_operation` and \
-     `Details::end_operation`"
+    "client operation {0} returns before it is called; pass the current moment to `RunDetails::begin_operation` and \
+     `RunDetails::end_operation`"
 )]
 pub struct ReturnBeforeCall(pub usize);
 
-/// Renders [`Details::operations`](super::Details::operations) as a client history. `nodes` has the nodes' names.
+/// Renders [`RunDetails::operations`](super::RunDetails::operations) as a client history. `nodes` has the nodes' names.
 ///
-/// One operation precedes another only if it returned at an earlier [`Moment`] than the other was called. An operation
+/// One operation precedes another only if it returned at an earlier [`HistoryPosition`] than the other was called. An operation
 /// without a response remains open until the end of the history. Client IDs are assigned here, so that no client has
 /// two open operations.
 ///
@@ -51,15 +51,15 @@ pub fn export(operations: &[Operation], nodes: &[String], format: Format) -> Res
     if let Some(index) = operations.iter().position(is_reversed) {
         return Err(ReturnBeforeCall(index));
     }
-    let events = events(operations, nodes);
+    let events = ordered_events(operations, nodes);
     Ok(match format {
-        Format::Porcupine => porcupine(&events),
-        Format::Jepsen => jepsen::history(&events),
+        Format::Porcupine => render_porcupine(&events),
+        Format::Jepsen => jepsen::render_history(&events),
     })
 }
 
 /// The beginning or the end of an operation.
-struct Event<'a> {
+struct OperationEvent<'a> {
     phase: Phase,
     operation: &'a Operation,
     /// The index of the operation in the run.
@@ -81,22 +81,22 @@ enum Phase {
 }
 
 /// Returns two events for each operation, in real-time order.
-fn events<'a>(operations: &'a [Operation], nodes: &'a [String]) -> Vec<Event<'a>> {
-    let mut order: Vec<(Moment, Phase, usize)> = Vec::new();
+fn ordered_events<'a>(operations: &'a [Operation], nodes: &'a [String]) -> Vec<OperationEvent<'a>> {
+    let mut order: Vec<(HistoryPosition, Phase, usize)> = Vec::new();
     for (index, operation) in operations.iter().enumerate() {
         order.push((operation.called, Phase::Call, index));
         order.extend(operation.returned.as_ref().map(|(at, _)| (*at, Phase::Return, index)));
     }
     order.sort_unstable();
     let last_ms = order.last().map_or(0, |(at, ..)| at.at_ms);
-    let end = Moment { at_ms: last_ms, entries: usize::MAX, messages: usize::MAX };
+    let end = HistoryPosition { at_ms: last_ms, entries: usize::MAX, messages: usize::MAX };
     let unanswered = operations.iter().enumerate().filter(|(_, operation)| operation.returned.is_none());
     order.extend(unanswered.map(|(index, _)| (end, Phase::Unanswered, index)));
 
     let mut clients = vec![0; operations.len()];
     let mut idle: BTreeSet<usize> = BTreeSet::new();
     let (mut client_count, mut rank, mut previous) = (0, 0, None);
-    let event = |(at, phase, index): (Moment, Phase, usize)| {
+    let event = |(at, phase, index): (HistoryPosition, Phase, usize)| {
         rank += usize::from(previous.replace(at).is_some_and(|previous| previous != at));
         if phase == Phase::Call {
             clients[index] = idle.pop_first().unwrap_or(client_count);
@@ -106,7 +106,7 @@ fn events<'a>(operations: &'a [Operation], nodes: &'a [String]) -> Vec<Event<'a>
         }
         let operation = &operations[index];
         let node = nodes.get(operation.node).map_or("?", String::as_str);
-        Event { phase, operation, index, node, client: clients[index], at_ms: at.at_ms, rank }
+        OperationEvent { phase, operation, index, node, client: clients[index], at_ms: at.at_ms, rank }
     };
     order.into_iter().map(event).collect()
 }
@@ -138,11 +138,11 @@ struct Metadata<'a> {
 }
 
 /// Renders a JSON array with one operation per line, in the order of the calls.
-fn porcupine(events: &[Event]) -> String {
+fn render_porcupine(events: &[OperationEvent]) -> String {
     let (calls, ends): (Vec<_>, Vec<_>) = events.iter().partition(|event| event.phase == Phase::Call);
     let mut returns = vec![0; calls.len()];
     ends.iter().for_each(|end| returns[end.index] = end.rank);
-    let line = |call: &Event| {
+    let line = |call: &OperationEvent| {
         let Operation { input, returned, .. } = call.operation;
         let return_ms = returned.as_ref().map(|(at, _)| at.at_ms);
         let operation = PorcupineOperation {

@@ -29,7 +29,7 @@ impl HistoryWriter {
     }
 
     /// Records an event, and the subjects that it is about.
-    pub fn entry(&mut self, node: Option<usize>, kind: HistoryEvent, about: Vec<Index>) -> Index {
+    pub fn record(&mut self, node: Option<usize>, kind: HistoryEvent, about: Vec<Index>) -> Index {
         if self.history.entries.len() >= MAX_ENTRIES.min(MAX_STATES / self.states.len().max(1)) {
             self.history.left_out += 1;
             // No entry ever has this index, so it cannot refer to an unrelated event.
@@ -56,26 +56,41 @@ impl HistoryWriter {
     }
 
     /// Records that links are cut, each in one direction. Returns the number of the cut.
-    pub fn cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
+    pub fn record_cut(&mut self, node: Option<usize>, links: Vec<(usize, usize)>) -> u64 {
         self.cuts += 1;
-        self.entry(node, HistoryEvent::Cut { cut: self.cuts, links }, Vec::new());
+        self.record(node, HistoryEvent::Cut { cut: self.cuts, links }, Vec::new());
         self.cuts
     }
 
     /// Records that a node sends a message, which may answer another one.
-    pub fn sent(&mut self, (from, to): (usize, usize), carried: MessageSummary, answers: Option<Index>) -> Index {
+    pub fn record_send(
+        &mut self,
+        (from, to): (usize, usize),
+        summary: MessageSummary,
+        answers: Option<Index>,
+    ) -> Index {
         let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
-        self.message(Message { from, to, sent_ms, sent_after, carried, answers, fate, corrupt: false, again: false })
+        self.push_message(Message {
+            from,
+            to,
+            sent_ms,
+            sent_after,
+            carried: summary,
+            answers,
+            fate,
+            corrupt: false,
+            again: false,
+        })
     }
 
     /// Records that a message is sent once more, perhaps to another node.
-    pub fn duplicate(&mut self, message: Index, to: usize) -> Index {
+    pub fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
         let Some(first) = self.history.messages.get(message).cloned() else { return MAX_ENTRIES };
         let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
-        self.message(Message { to, sent_ms, sent_after, fate, again: true, ..first })
+        self.push_message(Message { to, sent_ms, sent_after, fate, again: true, ..first })
     }
 
-    fn message(&mut self, message: Message) -> Index {
+    fn push_message(&mut self, message: Message) -> Index {
         if self.history.messages.len() == MAX_ENTRIES {
             self.history.left_out += 1;
             return MAX_ENTRIES;
@@ -85,14 +100,14 @@ impl HistoryWriter {
     }
 
     /// Records that a message is lost.
-    pub fn lost(&mut self, message: Index, loss: LossReason) {
+    pub fn record_loss(&mut self, message: Index, loss: LossReason) {
         if let Some(message) = self.history.messages.get_mut(message) {
             message.fate = DeliveryOutcome::Lost(loss);
         }
     }
 
     /// Records that a message is delivered.
-    pub fn arrived(&mut self, message: Index) {
+    pub fn record_arrival(&mut self, message: Index) {
         let (at_ms, after) = (self.now_ms, self.history.entries.len());
         if let Some(message) = self.history.messages.get_mut(message) {
             message.fate = DeliveryOutcome::Arrived { at_ms, after };

@@ -1,5 +1,5 @@
-//! The causes of a history entry, as far as they help a reader: its direct causes, their causes, and so on back to the
-//! steps of the plan. An event is not a cause merely because it happened earlier.
+//! Traces the causes of a history entry back to the steps of the plan. An event is not a cause merely because it
+//! happened earlier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,12 +51,12 @@ impl<'a> Tracer<'a> {
     /// All causes of the entry with this index.
     pub fn causes(&self, index: Index) -> Causes {
         let mut causes = Causes::default();
-        self.trace(index, &mut causes);
+        self.collect_causes(index, &mut causes);
         causes.entries.remove(&index);
         causes
     }
 
-    fn trace(&self, index: Index, causes: &mut Causes) {
+    fn collect_causes(&self, index: Index, causes: &mut Causes) {
         let entry = &self.history.entries[index];
         match &entry.kind {
             HistoryEvent::Changed { step, .. } | HistoryEvent::Answer { step, .. } => causes.entries.extend(step),
@@ -66,25 +66,25 @@ impl<'a> Tracer<'a> {
             HistoryEvent::Noted { .. } => self.trace_log_event(index, causes),
             HistoryEvent::RoundFailed { with, .. } => self.trace_failed_round(index, *with, causes),
             HistoryEvent::Up { .. } => {
-                self.add_cause(self.last(index, entry.node, |kind| *kind == HistoryEvent::Down), causes)
+                self.add_cause(self.last_matching(index, entry.node, |kind| *kind == HistoryEvent::Down), causes)
             }
             HistoryEvent::Resumed => {
-                self.add_cause(self.last(index, entry.node, |kind| *kind == HistoryEvent::Paused), causes)
+                self.add_cause(self.last_matching(index, entry.node, |kind| *kind == HistoryEvent::Paused), causes)
             }
             HistoryEvent::Down
             | HistoryEvent::Paused
             | HistoryEvent::Cut { .. }
             | HistoryEvent::Clock { jumped: true, .. } => {
-                causes.entries.extend(self.fault(index));
+                causes.entries.extend(self.causing_fault(index));
             }
             HistoryEvent::Mended { cut: Some(cut) } => {
                 let is_match =
                     |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { cut: known, .. } if known == cut);
-                self.add_cause(self.last(index, None, is_match), causes);
+                self.add_cause(self.last_matching(index, None, is_match), causes);
             }
-            HistoryEvent::Mended { cut: None } => causes.entries.extend(self.fault(index)),
+            HistoryEvent::Mended { cut: None } => causes.entries.extend(self.causing_fault(index)),
             HistoryEvent::Converged { .. } => {
-                causes.entries.extend(self.last(index, None, |kind| *kind == HistoryEvent::Heal))
+                causes.entries.extend(self.last_matching(index, None, |kind| *kind == HistoryEvent::Heal))
             }
             HistoryEvent::Expected { title, .. } => self.trace_subjects(&self.subjects_in(title), index, causes),
             HistoryEvent::Failed { .. } => self.trace_subjects(&entry.about, index, causes),
@@ -98,7 +98,7 @@ impl<'a> Tracer<'a> {
     /// Adds an entry to the causes, together with its own causes.
     fn add_cause(&self, cause: Option<Index>, causes: &mut Causes) {
         if let Some(cause) = cause.filter(|cause| causes.entries.insert(*cause)) {
-            self.trace(cause, causes);
+            self.collect_causes(cause, causes);
         }
     }
 
@@ -110,7 +110,7 @@ impl<'a> Tracer<'a> {
         let mut wanted: Vec<_> = gained.iter().filter(|(item, _)| only_records || is_change(*item)).collect();
         wanted.sort_by_key(|(item, _)| std::cmp::Reverse(self.history.items[*item].at_ms));
         for (item, event) in wanted.into_iter().take(MAX_ITEMS) {
-            self.follow(*item, *event, causes);
+            self.trace_change(*item, *event, causes);
         }
         if gained.is_empty() {
             causes.messages.extend(self.trigger_message(index));
@@ -118,7 +118,7 @@ impl<'a> Tracer<'a> {
     }
 
     /// Follows a change back from node to node, until the one that made it.
-    fn follow(&self, item: Index, event: ItemEvent, causes: &mut Causes) {
+    fn trace_change(&self, item: Index, event: ItemEvent, causes: &mut Causes) {
         let change = &self.history.items[item];
         let mut event = event;
         for _ in 0..MAX_HOPS {
@@ -145,7 +145,7 @@ impl<'a> Tracer<'a> {
             let Some(item) = (0..self.history.items.len()).rfind(is_match) else { continue };
             for event in &self.history.items[item].spread {
                 if event.held && event.after <= index {
-                    self.follow(item, *event, causes);
+                    self.trace_change(item, *event, causes);
                 }
             }
         }
@@ -199,10 +199,13 @@ impl<'a> Tracer<'a> {
         let cuts_it = |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { links, .. } if links.contains(&link));
         match message.fate {
             DeliveryOutcome::Lost(LossReason::Cut) => {
-                self.add_cause(self.last(message.sent_after, None, cuts_it), causes)
+                self.add_cause(self.last_matching(message.sent_after, None, cuts_it), causes)
             }
             DeliveryOutcome::Lost(LossReason::Down) => {
-                self.add_cause(self.last(index, Some(message.to), |kind| *kind == HistoryEvent::Down), causes);
+                self.add_cause(
+                    self.last_matching(index, Some(message.to), |kind| *kind == HistoryEvent::Down),
+                    causes,
+                );
             }
             DeliveryOutcome::Lost(LossReason::Weather)
             | DeliveryOutcome::UnderWay
@@ -212,14 +215,19 @@ impl<'a> Tracer<'a> {
     }
 
     /// The last matching entry before the given index, optionally restricted to one node.
-    fn last(&self, index: Index, node: Option<usize>, is_match: impl Fn(&HistoryEvent) -> bool) -> Option<Index> {
+    fn last_matching(
+        &self,
+        index: Index,
+        node: Option<usize>,
+        is_match: impl Fn(&HistoryEvent) -> bool,
+    ) -> Option<Index> {
         let entries = &self.history.entries[..index.min(self.history.entries.len())];
         entries.iter().rposition(|entry| (node.is_none() || entry.node == node) && is_match(&entry.kind))
     }
 
     /// The fault of the plan that caused an entry: the last fault at the entry's time, at its node or at no single
     /// node.
-    fn fault(&self, index: Index) -> Option<Index> {
+    fn causing_fault(&self, index: Index) -> Option<Index> {
         let entry = &self.history.entries[index];
         let near = self.history.entries[..index].iter().enumerate().rev();
         let mut near = near.take_while(|(_, other)| other.at_ms == entry.at_ms);

@@ -23,15 +23,15 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         HistoryEvent::Resumed => "resumed".into(),
         HistoryEvent::Merged { from, what, full, way: _ } => {
             let all = if *full { " (full sync)" } else { "" };
-            format!("{what} from {}{all}{}", node(*from), subjects(history, entry))
+            format!("{what} from {}{all}{}", node(*from), subject_suffix(history, entry))
         }
         HistoryEvent::Refused { from, reason } => {
             let sender = from.map_or("an unknown sender", node);
-            format!("reject a message from {sender}: {}", spaced(reason))
+            format!("reject a message from {sender}: {}", underscores_to_spaces(reason))
         }
         HistoryEvent::RoundFailed { with, reason: None } => format!("no response from {}", node(*with)),
         HistoryEvent::RoundFailed { with, reason: Some(reason) } => {
-            format!("rejected by {}: {}", node(*with), spaced(reason))
+            format!("rejected by {}: {}", node(*with), underscores_to_spaces(reason))
         }
         HistoryEvent::Cut { links, .. } => partition(history, links),
         HistoryEvent::Mended { cut: Some(_) } => "a partition heals".into(),
@@ -51,7 +51,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
 }
 
 /// The names of an entry's subjects, as a suffix for its text. Empty unless the entry has one or two subjects.
-fn subjects(history: &History, entry: &Entry) -> String {
+fn subject_suffix(history: &History, entry: &Entry) -> String {
     let names = entry.about.iter().filter_map(|index| Some(history.subjects.get(*index)?.as_str()));
     let names: Vec<&str> = names.collect();
     match names.len() {
@@ -78,7 +78,9 @@ pub fn outcome(message: &Message) -> String {
     let mut text = match message.fate {
         DeliveryOutcome::UnderWay => ", still in flight".to_owned(),
         DeliveryOutcome::Arrived { at_ms, .. } => format!(", {}", took(at_ms)),
-        DeliveryOutcome::Refused { at_ms, reason, .. } => format!(", {}, rejected: {}", took(at_ms), spaced(reason)),
+        DeliveryOutcome::Refused { at_ms, reason, .. } => {
+            format!(", {}, rejected: {}", took(at_ms), underscores_to_spaces(reason))
+        }
         DeliveryOutcome::Lost(LossReason::Weather) => ", lost".to_owned(),
         DeliveryOutcome::Lost(LossReason::Cut) => ", lost: the link is cut".to_owned(),
         DeliveryOutcome::Lost(LossReason::Down) => ", lost: the node is down".to_owned(),
@@ -94,7 +96,7 @@ pub fn partition(history: &History, links: &[(usize, usize)]) -> String {
     let links: BTreeSet<(usize, usize)> = links.iter().copied().collect();
     let both = links.iter().all(|(from, to)| links.contains(&(*to, *from)));
     let names = |indices: &[usize]| indices.iter().map(|index| history.node(*index)).collect::<Vec<_>>().join(" ");
-    if let Some((near, far)) = sides(history.nodes.len(), &links).filter(|_| both) {
+    if let Some((near, far)) = partition_sides(history.nodes.len(), &links).filter(|_| both) {
         return format!("partition  {} | {}", names(&near), names(&far));
     }
     let one = |(from, to): &(usize, usize)| format!("{} ↛ {}", history.node(*from), history.node(*to));
@@ -102,7 +104,7 @@ pub fn partition(history: &History, links: &[(usize, usize)]) -> String {
 }
 
 /// The two sides of a cut, if it parts all nodes into two groups that cannot reach each other.
-pub fn sides(nodes: usize, links: &BTreeSet<(usize, usize)>) -> Option<(Vec<usize>, Vec<usize>)> {
+pub fn partition_sides(nodes: usize, links: &BTreeSet<(usize, usize)>) -> Option<(Vec<usize>, Vec<usize>)> {
     let (first, _) = links.first()?;
     let far: Vec<usize> = (0..nodes).filter(|node| links.contains(&(*first, *node))).collect();
     let near: Vec<usize> = (0..nodes).filter(|node| !far.contains(node)).collect();
@@ -136,16 +138,18 @@ pub fn span(ms: u64) -> String {
     }
 }
 
-fn spaced(reason: &str) -> String {
+fn underscores_to_spaces(reason: &str) -> String {
     reason.replace('_', " ")
 }
 
 /// The letters of a state: A to Z, then AA, AB and so on.
-pub fn letter(state: usize) -> String {
+pub fn state_label(state: usize) -> String {
     let last = char::from(b'A' + (state % 26) as u8);
-    if state < 26 { last.to_string() } else { format!("{}{last}", letter(state / 26 - 1)) }
+    if state < 26 { last.to_string() } else { format!("{}{last}", state_label(state / 26 - 1)) }
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{outcome as fate, partition as wall, timestamp as moment};
+pub use self::{
+    outcome as fate, partition as wall, partition_sides as sides, state_label as letter, timestamp as moment,
+};

@@ -7,10 +7,10 @@ mod events;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use self::data::{RunData, Texts};
+use self::data::{RunData, StringTable};
 use super::story::Sentence;
 use crate::failure::Failure;
-use crate::history::{Details, Entry, History, HistoryEvent};
+use crate::history::{Entry, History, HistoryEvent, RunDetails};
 
 const TEMPLATE: &str = include_str!("html/page.html");
 const STYLE: &str = include_str!("html/page.css");
@@ -47,7 +47,7 @@ pub(crate) struct Comparison<'a> {
     pub summary: String,
     /// The text of the step that the branch lacks; may be empty.
     pub deleted: &'a str,
-    pub passing: Option<(&'a History, &'a Details)>,
+    pub passing: Option<(&'a History, &'a RunDetails)>,
 }
 
 /// The JSON document that `model.js` reads.
@@ -66,28 +66,28 @@ struct PageData<'a> {
     texts: Vec<String>,
 }
 
-/// The page of a history as HTML. For a simulated run, [`debugger::page`](crate::debugger::page) adds node states, disk
+/// The page of a history as HTML. For a simulated run, [`debugger::render_page`](crate::debugger::render_page) adds node states, disk
 /// writes and the nearest passing branch.
-pub fn page(page: &Page<'_>) -> String {
+pub fn render_page(page: &Page<'_>) -> String {
     let failure = match page.history.failure() {
         Some(Entry { at_ms, node, kind: HistoryEvent::Failed { check, what }, .. }) => {
             Some(Failure { check, at_ms: *at_ms, node: *node, what: what.clone() })
         }
         _ => None,
     };
-    render(page, &Details::default(), failure.as_ref(), None)
+    render(page, &RunDetails::default(), failure.as_ref(), None)
 }
 
 /// `failure` is passed separately because a history that reached its size limit lacks the failure's entry.
 pub(crate) fn render(
     page: &Page<'_>,
-    details: &Details,
+    details: &RunDetails,
     failure: Option<&Failure>,
     comparison: Option<&Comparison<'_>>,
 ) -> String {
     let Page { title, about, replay, weather, history, story } = *page;
     let title = if title.is_empty() { "Simulated run" } else { title };
-    let mut texts = Texts::default();
+    let mut texts = StringTable::default();
     let mut runs = vec![RunData::new(history, details, story, &mut texts)];
     let passing = comparison.and_then(|comparison| comparison.passing);
     runs.extend(passing.map(|(history, details)| RunData::new(history, details, &[], &mut texts)));
@@ -99,14 +99,14 @@ pub(crate) fn render(
     let data = PageData { title, about, replay, weather, nodes, since, failure, comparison, runs, texts };
     // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
     let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
-    fill(
+    fill_template(
         TEMPLATE,
-        &[("{{title}}", &escape(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)],
+        &[("{{title}}", &escape_html(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)],
     )
 }
 
 /// Replaces placeholders, which are listed in the order of the frame. Inserted text is never searched.
-fn fill(frame: &str, values: &[(&str, &str)]) -> String {
+fn fill_template(frame: &str, values: &[(&str, &str)]) -> String {
     let (mut filled, mut rest) = (String::new(), frame);
     for (placeholder, value) in values {
         let (before, after) = rest.split_once(placeholder).expect("the frame has every placeholder");
@@ -116,6 +116,10 @@ fn fill(frame: &str, values: &[(&str, &str)]) -> String {
     filled + rest
 }
 
-fn escape(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::render_page as page;

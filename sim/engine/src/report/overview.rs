@@ -19,7 +19,7 @@ struct Divergence {
 
 /// Summarises a history in sentences, in the order of time. Timelines have the details.
 pub fn overview(history: &History) -> Vec<Sentence> {
-    let mut summary = divergences(history);
+    let mut summary = describe_divergences(history);
     for (index, entry) in history.entries.iter().enumerate() {
         let wanted = match &entry.kind {
             HistoryEvent::Up { .. } | HistoryEvent::Down | HistoryEvent::Cut { .. } | HistoryEvent::Mended { .. } => {
@@ -31,20 +31,20 @@ pub fn overview(history: &History) -> Vec<Sentence> {
         };
         if wanted {
             let node = entry.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
-            summary.push(sentence(history, index, &format!("{node}{}", describe::entry(history, entry))));
+            summary.push(timed_sentence(history, index, &format!("{node}{}", describe::entry(history, entry))));
         }
     }
     summary.sort_by_key(|sentence| sentence.entries[0]);
     summary
 }
 
-fn sentence(history: &History, index: Index, what: &str) -> Sentence {
+fn timed_sentence(history: &History, index: Index, what: &str) -> Sentence {
     let text = format!("{}  {what}", describe::timestamp(history, history.entries[index].at_ms));
     Sentence { text, entries: vec![index], messages: Vec::new() }
 }
 
 /// Describes when nodes diverged and when they converged again. A node that is down counts with its last state.
-fn divergences(history: &History) -> Vec<Sentence> {
+fn describe_divergences(history: &History) -> Vec<Sentence> {
     let mut latest = vec![None; history.nodes.len()];
     let (mut summary, mut divergence) = (Vec::new(), None::<Divergence>);
     for (index, entry) in history.entries.iter().enumerate() {
@@ -52,7 +52,7 @@ fn divergences(history: &History) -> Vec<Sentence> {
             *latest = state.or(*latest);
         }
         let next_ms = history.entries.get(index + 1).map_or(entry.at_ms, |next| next.at_ms);
-        match (sides(history, &latest), &mut divergence) {
+        match (group_by_state(history, &latest), &mut divergence) {
             (Some(sides), divergence) => {
                 let divergence =
                     divergence.get_or_insert_with(|| Divergence { since: index, sides: BTreeMap::new() });
@@ -70,7 +70,7 @@ fn divergences(history: &History) -> Vec<Sentence> {
 }
 
 /// The nodes grouped by state, as in `n1 n2 | n3`; `None` if all hold the same state.
-fn sides(history: &History, latest: &[Option<usize>]) -> Option<String> {
+fn group_by_state(history: &History, latest: &[Option<usize>]) -> Option<String> {
     let mut sides: Vec<(usize, Vec<&str>)> = Vec::new();
     for (node, state) in latest.iter().enumerate().filter_map(|(node, state)| Some((node, (*state)?))) {
         match sides.iter_mut().find(|(known, _)| *known == state) {
@@ -94,7 +94,7 @@ impl Divergence {
             }
             None => "not converged by the end".into(),
         };
-        let mut summary = sentence(history, self.since, &format!("{sides}  diverged; {end}"));
+        let mut summary = timed_sentence(history, self.since, &format!("{sides}  diverged; {end}"));
         summary.entries.extend(until);
         Some(summary)
     }

@@ -1,5 +1,5 @@
-//! Steps that were skipped, because their target did not exist or their node was down. They changed nothing, so
-//! reports replace them with a count once there are more than a few.
+//! Summarizes the steps that were skipped because their target did not exist or their node was down. They changed
+//! nothing, so reports replace them with a count once there are more than a few.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub fn reason(kind: &HistoryEvent) -> Option<&str> {
 }
 
 /// The line that replaces the skipped steps of a history. `None` if there are few enough to list.
-pub fn folded(history: &History) -> Option<String> {
+pub fn history_summary(history: &History) -> Option<String> {
     summary(history.entries.iter().filter_map(|entry| reason(&entry.kind)))
 }
 
@@ -36,3 +36,7 @@ pub fn summary<'a>(reasons: impl Iterator<Item = &'a str>) -> Option<String> {
     let counts: Vec<String> = counts.iter().map(|(reason, count)| format!("{reason} ×{count}")).collect();
     (total > MAX_LISTED).then(|| format!("{total} skipped steps are not shown: {}", counts.join(", ")))
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::history_summary as folded;

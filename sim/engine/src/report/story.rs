@@ -65,11 +65,11 @@ pub(crate) fn story_with_writes(history: &History, writes: &[DiskWrite]) -> Vec<
     let subjects = related_subjects(history, &failure.about);
     let nodes = affected_nodes(history, failure);
     let mut builder = StoryBuilder { history, failure, end, subjects, nodes, penalty: 0, candidates: Vec::new() };
-    let items = builder.items();
+    let items = builder.relevant_changes();
     for item in &items {
         let named = history.failed.is_empty() || history.failed.contains(item);
         builder.penalty = if named { 0 } else { 3 };
-        builder.follow(*item);
+        builder.describe_replication(*item);
     }
     builder.penalty = 0;
     builder.add_responses();
@@ -77,7 +77,7 @@ pub(crate) fn story_with_writes(history: &History, writes: &[DiskWrite]) -> Vec<
     if builder.candidates.len() < 3 {
         builder.add_last_entries();
     }
-    builder.writes(writes);
+    builder.add_write_incidents(writes);
     builder.finish()
 }
 
@@ -104,7 +104,7 @@ fn affected_nodes(history: &History, failure: &Entry) -> BTreeSet<usize> {
 
 impl StoryBuilder<'_> {
     /// The changes to follow: those that the failure names, then the latest others about the same subjects.
-    fn items(&self) -> Vec<Index> {
+    fn relevant_changes(&self) -> Vec<Index> {
         let items = &self.history.items;
         let mut chosen: Vec<Index> = self.history.failed.clone();
         let about = |place: &Index| items[*place].about.iter().any(|subject| self.subjects.contains(subject));

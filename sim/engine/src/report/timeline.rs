@@ -9,7 +9,7 @@ use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
 /// How much of a run the timeline shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Detail {
+pub enum DetailLevel {
     /// The same as `Usual`, without refused messages and steps that had no effect.
     Brief,
     /// Everything except messages, failed gossip rounds and routine events. Many skipped steps become one line.
@@ -23,7 +23,7 @@ const MAX_TEXT_WIDTH: usize = 64;
 
 /// One line of the timeline, before equal lines are folded into one.
 #[derive(Default)]
-struct Line {
+struct TimelineRow {
     at_ms: u64,
     node: Option<usize>,
     what: String,
@@ -38,17 +38,17 @@ struct Line {
 }
 
 /// The timeline as text.
-pub fn timeline(history: &History, detail: Detail) -> String {
-    let (hidden, is_all) = (history.redundant_entries(), detail == Detail::All);
-    let folded = skipped::folded(history).filter(|_| !is_all);
+pub fn timeline(history: &History, detail: DetailLevel) -> String {
+    let (hidden, is_all) = (history.redundant_entries(), detail == DetailLevel::All);
+    let folded = skipped::history_summary(history).filter(|_| !is_all);
     let is_wanted = |(index, entry): &(Index, &Entry)| {
         let is_minor = matches!(entry.kind, HistoryEvent::Vain { .. } | HistoryEvent::Refused { .. });
         let is_folded = folded.is_some() && skipped::reason(&entry.kind).is_some();
-        let is_omitted = is_folded || is_minor && detail == Detail::Brief;
+        let is_omitted = is_folded || is_minor && detail == DetailLevel::Brief;
         is_all || is_shown_by_default(&entry.kind) && !hidden.contains(index) && !is_omitted
     };
     let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(index, entry)| {
-        let mut line = line(history, entry);
+        let mut line = entry_row(history, entry);
         let is_asked = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
         if is_asked && !hidden.contains(&index) {
             line.what += "  (no response)";
@@ -58,15 +58,15 @@ pub fn timeline(history: &History, detail: Detail) -> String {
     // A message is listed before the first entry that was recorded after the message was sent.
     let messages = history.messages.iter().filter(|_| is_all).map(|message| {
         let (what, node) = (describe::message(history, message), Some(message.from));
-        (message.sent_after, Line { at_ms: message.sent_ms, node, what, times: 1, ..Line::default() })
+        (message.sent_after, TimelineRow { at_ms: message.sent_ms, node, what, times: 1, ..TimelineRow::default() })
     });
-    let mut lines: Vec<(Index, Line)> = messages.chain(entries).collect();
+    let mut lines: Vec<(Index, TimelineRow)> = messages.chain(entries).collect();
     lines.sort_by_key(|(index, _)| *index);
     let beginning = if is_all { 0 } else { startup_len(history) };
     let later = lines.split_off(lines.partition_point(|(index, _)| *index < beginning));
     let later = later.into_iter().map(|(_, line)| line);
-    let table = render(history, &fold(startup_line(lines).into_iter().chain(later)));
-    match folded.filter(|_| detail == Detail::Usual) {
+    let table = render(history, &collapse_repeats(startup_line(lines).into_iter().chain(later)));
+    match folded.filter(|_| detail == DetailLevel::Usual) {
         Some(folded) => format!("{table}\n{folded}. --all lists them.\n"),
         None => table,
     }
@@ -103,10 +103,10 @@ pub(super) fn startup_len(history: &History) -> usize {
 }
 
 /// One line that summarises the start of the nodes, which is much the same in all runs.
-fn startup_line(mut lines: Vec<(Index, Line)>) -> Option<Line> {
+fn startup_line(mut lines: Vec<(Index, TimelineRow)>) -> Option<TimelineRow> {
     let what = format!("cluster startup ({} events)", lines.len());
     let (_, last) = lines.pop()?;
-    Some(Line { node: None, what, times: 1, step: None, refused: None, ..last })
+    Some(TimelineRow { node: None, what, times: 1, step: None, refused: None, ..last })
 }
 
 /// Whether the usual timeline shows entries of this kind.
@@ -146,10 +146,10 @@ pub(super) fn category(kind: &HistoryEvent) -> &'static str {
     }
 }
 
-fn line(history: &History, entry: &Entry) -> Line {
-    let mut line = Line { at_ms: entry.at_ms, node: entry.node, times: 1, ..Line::default() };
+fn entry_row(history: &History, entry: &Entry) -> TimelineRow {
+    let mut line = TimelineRow { at_ms: entry.at_ms, node: entry.node, times: 1, ..TimelineRow::default() };
     line.what = describe::entry(history, entry);
-    line.states = entry.states.iter().map(|state| state.map_or("·".into(), describe::letter)).collect();
+    line.states = entry.states.iter().map(|state| state.map_or("·".into(), describe::state_label)).collect();
     match entry.kind {
         HistoryEvent::Refused { reason, .. } => line.refused = Some(vec![reason]),
         HistoryEvent::Changed { step, .. } => line.step = step,
@@ -160,8 +160,8 @@ fn line(history: &History, entry: &Entry) -> Line {
 }
 
 /// Joins equal lines that follow each other into one with a count, and refusals that follow each other into one with the reasons.
-fn fold(lines: impl Iterator<Item = Line>) -> Vec<Line> {
-    let mut folded: Vec<Line> = Vec::new();
+fn collapse_repeats(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow> {
+    let mut folded: Vec<TimelineRow> = Vec::new();
     for line in lines {
         match folded.last_mut() {
             Some(known) if known.refused.is_some() && line.refused.is_some() => {
@@ -179,7 +179,7 @@ fn fold(lines: impl Iterator<Item = Line>) -> Vec<Line> {
     folded
 }
 
-fn text(line: &Line) -> String {
+fn row_text(line: &TimelineRow) -> String {
     match (&line.refused, line.times) {
         (Some(reasons), _) if reasons.len() > 1 => {
             let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -198,7 +198,7 @@ fn text(line: &Line) -> String {
 }
 
 /// Breaks a text between words into pieces that are at most `width` characters wide. A longer word stays whole.
-fn wrap(text: &str, width: usize) -> Vec<String> {
+fn wrap_words(text: &str, width: usize) -> Vec<String> {
     let mut pieces = vec![String::new()];
     for word in text.split_inclusive(' ') {
         let limit = if pieces.len() == 1 { width } else { width - 2 };
@@ -212,8 +212,8 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
     pieces
 }
 
-fn render(history: &History, lines: &[Line]) -> String {
-    let texts: Vec<String> = lines.iter().map(text).collect();
+fn render(history: &History, lines: &[TimelineRow]) -> String {
+    let texts: Vec<String> = lines.iter().map(row_text).collect();
     let ordinary = |text: &String| Some(text.chars().count()).filter(|width| *width <= MAX_TEXT_WIDTH);
     let fact = texts.iter().filter_map(ordinary).max().unwrap_or(0).max(4);
     let names = history.nodes.iter().map(|name| name.chars().count()).max().unwrap_or(0).max(4);
@@ -236,7 +236,7 @@ fn render(history: &History, lines: &[Line]) -> String {
         }
         let time = describe::timestamp(history, line.at_ms);
         let node = line.node.map_or("", |node| history.node(node));
-        for (at, piece) in wrap(what, fact).iter().enumerate() {
+        for (at, piece) in wrap_words(what, fact).iter().enumerate() {
             match at {
                 0 => put(&format!("{time:>wide$}  {node:<names$}  {piece:<fact$}  {}", row(&line.states))),
                 _ => put(&format!("{:>wide$}  {:<names$}    {piece}", "", "")),
@@ -251,4 +251,4 @@ fn render(history: &History, lines: &[Line]) -> String {
 
 // Released names.
 #[doc(hidden)]
-pub use self::is_shown_by_default as is_usual;
+pub use self::{DetailLevel as Detail, is_shown_by_default as is_usual};

@@ -4,15 +4,15 @@
 const SLOTS: usize = 1 << 20;
 
 /// How often each fingerprint was seen, up to `u16::MAX`.
-pub struct Counts(Vec<u16>);
+pub struct FingerprintCounts(Vec<u16>);
 
-impl Default for Counts {
-    fn default() -> Counts {
-        Counts(vec![0; SLOTS])
+impl Default for FingerprintCounts {
+    fn default() -> FingerprintCounts {
+        FingerprintCounts(vec![0; SLOTS])
     }
 }
 
-impl Counts {
+impl FingerprintCounts {
     pub fn get(&self, fingerprint: u64) -> u16 {
         self.0[fingerprint as usize % SLOTS]
     }

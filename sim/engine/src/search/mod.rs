@@ -13,17 +13,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use self::corpus::Corpus;
-use self::counts::Counts;
+use self::counts::FingerprintCounts;
 use crate::failure::Failure;
 use crate::mutant_search::{Detection, SearchOutcome, thread_cpu_time};
 use crate::rng::KeyedRng;
-pub use crate::world::exploration::{Branch, Exploration, Moment, Outline, fingerprint};
+pub use crate::world::exploration::{Branch, CrashPoint, Exploration, PlanOutline, fingerprint};
 use crate::world::{Plan as _, RunMode, Verdict, World};
 
 /// The number of candidates that compete for a fresh run, and for a branch.
 const FRESH_CANDIDATES: u64 = 12;
 const BRANCH_CANDIDATES: u64 = 4;
-/// The share of fresh runs that have a single candidate, in thousandths. They test what an [`Outline`] undervalues.
+/// The share of fresh runs that have a single candidate, in thousandths. They test what an [`PlanOutline`] undervalues.
 const UNSELECTED_PERMILLE: u64 = 250;
 /// The share of runs that branch from a kept run approaches this limit, in thousandths. It starts at zero, because
 /// independent plans cover more than branches as long as most of them are still new.
@@ -40,8 +40,8 @@ pub struct Explorer<'a, W: World> {
     scenario: Option<W::Plan>,
     rng: KeyedRng,
     corpus: Corpus<W::Plan>,
-    /// How many runs had each feature of an [`Outline`].
-    features: Counts,
+    /// How many runs had each feature of an [`PlanOutline`].
+    features: FingerprintCounts,
     runs: u64,
     /// The number of runs that were no branch.
     fresh: u64,
@@ -50,24 +50,24 @@ pub struct Explorer<'a, W: World> {
 impl<'a, W: World> Explorer<'a, W> {
     /// A search that begins with generated plans. `start` determines all its random choices.
     pub fn new(world: &'a W, start: u64) -> Self {
-        let (corpus, features) = (Corpus::default(), Counts::default());
-        Explorer { world, scenario: None, rng: KeyedRng::of(start, 0), corpus, features, runs: 0, fresh: 0 }
+        let (corpus, features) = (Corpus::default(), FingerprintCounts::default());
+        Explorer { world, scenario: None, rng: KeyedRng::new(start, 0), corpus, features, runs: 0, fresh: 0 }
     }
 
     /// A search in which every plan derives from this scenario. Its first run is the scenario itself.
-    pub fn around(world: &'a W, start: u64, scenario: W::Plan) -> Self {
+    pub fn from_scenario(world: &'a W, start: u64, scenario: W::Plan) -> Self {
         Explorer { scenario: Some(scenario), ..Explorer::new(world, start) }
     }
 
     /// The number of distinct coverage points that the runs have reached.
     pub fn points(&self) -> u64 {
-        self.corpus.points()
+        self.corpus.point_count()
     }
 
     /// Chooses the next plan and runs it. A run that panics has failed.
     pub fn run_next(&mut self) -> (W::Plan, Verdict) {
         let rng = self.rng.at(self.runs);
-        let (plan, outline) = self.branch(rng.at(0)).unwrap_or_else(|| self.begin(rng.at(1)));
+        let (plan, outline) = self.branched_plan(rng.at(0)).unwrap_or_else(|| self.fresh_plan(rng.at(1)));
         self.runs += 1;
         outline.features.iter().for_each(|feature| self.features.add(*feature));
         let exploration = catch_unwind(AssertUnwindSafe(|| self.world.explore(&plan))).unwrap_or_else(|_| {
@@ -76,13 +76,13 @@ impl<'a, W: World> Explorer<'a, W> {
             Exploration::from_verdict(Verdict { failure, ..Verdict::default() })
         });
         if exploration.verdict.failure.is_none() {
-            self.corpus.record(&plan, &exploration, rng.at(2));
+            self.corpus.record_run(&plan, &exploration, rng.at(2));
         }
         (plan, exploration.verdict)
     }
 
     /// A branch from a kept run, or `None` if this run is to be a fresh one.
-    fn branch(&mut self, rng: KeyedRng) -> Option<(W::Plan, Outline)> {
+    fn branched_plan(&mut self, rng: KeyedRng) -> Option<(W::Plan, PlanOutline)> {
         let share = match self.scenario {
             Some(_) => SCENARIO_BRANCH_PERMILLE,
             None => BRANCH_PERMILLE * self.runs / (self.runs + RAMP_RUNS),
@@ -90,31 +90,32 @@ impl<'a, W: World> Explorer<'a, W> {
         if !rng.at(0).permille(share) {
             return None;
         }
-        let (kept, at_ms) = self.corpus.choose(rng.at(1))?;
+        let (kept, at_ms) = self.corpus.choose_branch_point(rng.at(1))?;
         let branch = |rng| self.world.branch(&Branch::new(&kept.plan, at_ms, &kept.moments, rng));
-        best(self.world, &self.features, rng.at(2), BRANCH_CANDIDATES, branch)
+        best_candidate(self.world, &self.features, rng.at(2), BRANCH_CANDIDATES, branch)
     }
 
     /// A plan that derives from no earlier run.
-    fn begin(&mut self, rng: KeyedRng) -> (W::Plan, Outline) {
+    fn fresh_plan(&mut self, rng: KeyedRng) -> (W::Plan, PlanOutline) {
         self.fresh += 1;
         if let Some(mut plan) = self.scenario.clone() {
             if self.fresh > 1 {
-                plan.reseed(rng.word() >> 32);
+                plan.reseed(rng.to_u64() >> 32);
             }
-            let outline = outline(self.world, &plan);
+            let outline = plan_outline(self.world, &plan);
             return (plan, outline);
         }
         // Consecutive seeds, so that a world can alternate between its kinds of plans.
-        let seed = (self.rng.word() >> 32) + self.fresh;
+        let seed = (self.rng.to_u64() >> 32) + self.fresh;
         let count = if rng.at(u64::MAX).permille(UNSELECTED_PERMILLE) { 1 } else { FRESH_CANDIDATES };
-        let best = best(self.world, &self.features, rng, count, |rng| Some(self.world.candidate(seed, rng)));
+        let best =
+            best_candidate(self.world, &self.features, rng, count, |rng| Some(self.world.candidate(seed, rng)));
         best.expect("there is at least one candidate")
     }
 }
 
 /// The outline of a plan, with each feature once.
-fn outline<W: World>(world: &W, plan: &W::Plan) -> Outline {
+fn plan_outline<W: World>(world: &W, plan: &W::Plan) -> PlanOutline {
     let mut outline = world.outline(plan);
     outline.features.sort_unstable();
     outline.features.dedup();
@@ -122,16 +123,16 @@ fn outline<W: World>(world: &W, plan: &W::Plan) -> Outline {
 }
 
 /// Generates candidates, and returns the one with the most rare features for its cost.
-fn best<W: World>(
+fn best_candidate<W: World>(
     world: &W,
-    seen: &Counts,
+    seen: &FingerprintCounts,
     rng: KeyedRng,
     count: u64,
     generate: impl Fn(KeyedRng) -> Option<W::Plan>,
-) -> Option<(W::Plan, Outline)> {
-    let mut best: Option<(f64, W::Plan, Outline)> = None;
+) -> Option<(W::Plan, PlanOutline)> {
+    let mut best: Option<(f64, W::Plan, PlanOutline)> = None;
     for plan in (0..count).filter_map(|number| generate(rng.at(number))) {
-        let outline = outline(world, &plan);
+        let outline = plan_outline(world, &plan);
         if outline.features.is_empty() {
             return Some((plan, outline));
         }
@@ -164,4 +165,4 @@ pub fn find_mutant<W: World>(world: &W, start: u64, most: Duration) -> SearchOut
 
 // Released names.
 #[doc(hidden)]
-pub use self::find_mutant as hunt;
+pub use self::{CrashPoint as Moment, PlanOutline as Outline, find_mutant as hunt};

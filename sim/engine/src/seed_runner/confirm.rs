@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::scenario::{Scenario, file_argument, selection};
+use super::scenario::{Scenario, file_argument, replay_arguments};
 use super::workers::Run;
-use crate::failure::sentence;
+use crate::failure::describe_failure;
 use crate::world::World;
 
 /// A replay is stopped after this time, plus [`TIMEOUT_FACTOR`] times the duration of the original run.
@@ -22,7 +22,7 @@ const TIMEOUT_FACTOR: u32 = 20;
 
 /// The result of one run, as `replay --json` prints it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Outcome {
+pub struct ReplayOutcome {
     pub pass: bool,
     /// The hash of everything that happened, in hexadecimal.
     pub trace: String,
@@ -51,24 +51,28 @@ pub enum Confirmation {
     Unavailable(String),
 }
 
-impl Outcome {
-    pub fn of(run: &Run) -> Outcome {
+impl ReplayOutcome {
+    pub fn from_run(run: &Run) -> ReplayOutcome {
         let failed = run.verdict.failure.clone().map(|failure| FailedCheck {
             check: failure.check.to_owned(),
             at_ms: failure.at_ms,
             node: run.node.clone(),
             what: failure.what,
         });
-        Outcome { pass: failed.is_none(), trace: blake3::Hash::from_bytes(run.verdict.trace).to_string(), failed }
+        ReplayOutcome {
+            pass: failed.is_none(),
+            trace: blake3::Hash::from_bytes(run.verdict.trace).to_string(),
+            failed,
+        }
     }
 
     /// Compares this outcome with that of its replay.
-    fn compare(&self, replay: &Outcome) -> Confirmation {
+    fn compare(&self, replay: &ReplayOutcome) -> Confirmation {
         let (Some(first), Some(second)) = (&self.failed, &replay.failed) else {
             return Confirmation::Diverged("the replay passed".into());
         };
         if (&first.check, first.at_ms) != (&second.check, second.at_ms) {
-            let failure = sentence(&second.check, second.at_ms, second.node.as_deref(), &second.what);
+            let failure = describe_failure(&second.check, second.at_ms, second.node.as_deref(), &second.what);
             return Confirmation::Diverged(format!("the replay failed with {failure}"));
         }
         match self.trace == replay.trace {
@@ -89,8 +93,8 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
     if let Some(changed) = changed() {
         return changed;
     }
-    match replay(world, selection(scenario, run.seed), elapsed) {
-        Ok(replay) => changed().unwrap_or_else(|| Outcome::of(run).compare(&replay)),
+    match replay(world, replay_arguments(scenario, run.seed), elapsed) {
+        Ok(replay) => changed().unwrap_or_else(|| ReplayOutcome::from_run(run).compare(&replay)),
         Err(reason) => Confirmation::Unavailable(reason),
     }
 }
@@ -98,11 +102,11 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
 /// Runs this program's `replay` command for the file of a failed run that took `elapsed`, and compares the outcomes.
 pub fn confirm_file(world: &impl World, file: &Path, run: &Run, elapsed: Duration) -> Confirmation {
     let replay = replay(world, vec![file_argument(file)], elapsed);
-    replay.map_or_else(Confirmation::Unavailable, |replay| Outcome::of(run).compare(&replay))
+    replay.map_or_else(Confirmation::Unavailable, |replay| ReplayOutcome::from_run(run).compare(&replay))
 }
 
 /// Replays the plan that these arguments select in a fresh process.
-fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Result<Outcome, String> {
+fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Result<ReplayOutcome, String> {
     let arguments = [vec!["replay".into()], selection, world.arguments(), vec!["--json".into()]];
     let ended = run_again(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR);
     let (status, output) = ended.map_err(|error| error.to_string())?;

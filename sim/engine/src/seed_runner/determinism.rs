@@ -12,7 +12,7 @@ use super::seeds::Seeds;
 const CONTEXT_STEPS: usize = 3;
 
 /// The hash of each seed's trace.
-type Traces = BTreeMap<u64, String>;
+type TraceHashes = BTreeMap<u64, String>;
 
 /// A program that tests a world, with the arguments that select the world.
 pub struct Program {
@@ -36,16 +36,19 @@ impl Program {
         let (range, jobs) = (seeds.to_string(), threads.to_string());
         let in_sequence = self.start(&["traces", "--seeds", &range])?;
         let in_parallel = self.start(&["traces", "--seeds", &range, "--jobs", &jobs, "--descending"])?;
-        let (in_sequence, in_parallel) = (self.traces(in_sequence, seeds), self.traces(in_parallel, seeds));
+        let (in_sequence, in_parallel) = (self.read_traces(in_sequence, seeds), self.read_traces(in_parallel, seeds));
         let mut differences = Vec::new();
         let differing = differing_seeds(&alone, &in_sequence?);
         if let Some(&seed) = differing.first() {
             let (text, earlier) = (seed.to_string(), Seeds { end: seed, ..seeds }.to_string());
             let after =
                 if seed > seeds.first { vec!["steps", &text, "--after", &earlier] } else { vec!["steps", &text] };
-            let (one, other) = (self.lines(self.start(&["steps", &text])?)?, self.lines(self.start(&after)?)?);
-            let first_step =
-                first_step((&one, "the run of this seed alone"), (&other, "the run after the preceding seeds"));
+            let (one, other) =
+                (self.read_lines(self.start(&["steps", &text])?)?, self.read_lines(self.start(&after)?)?);
+            let first_step = first_differing_step(
+                (&one, "the run of this seed alone"),
+                (&other, "the run after the preceding seeds"),
+            );
             differences.push(Difference {
                 between: "alone and after other seeds".into(),
                 seeds: differing,
@@ -65,33 +68,33 @@ impl Program {
     pub fn compare_with(&self, other: &Program, seeds: Seeds) -> Result<Option<Difference>, String> {
         let arguments = ["traces", "--seeds", &seeds.to_string()];
         let (ours, theirs) = (self.start(&arguments)?, other.start(&arguments)?);
-        let (ours, theirs) = (self.traces(ours, seeds), other.traces(theirs, seeds));
+        let (ours, theirs) = (self.read_traces(ours, seeds), other.read_traces(theirs, seeds));
         let differing = differing_seeds(&ours?, &theirs?);
         let Some(seed) = differing.first() else { return Ok(None) };
         let arguments = ["steps", &seed.to_string()];
-        let (ours, theirs) = (self.lines(self.start(&arguments)?)?, other.lines(other.start(&arguments)?)?);
+        let (ours, theirs) = (self.read_lines(self.start(&arguments)?)?, other.read_lines(other.start(&arguments)?)?);
         let names = [self, other].map(|program| program.path.display().to_string());
-        let first_step = first_step((&ours, &names[0]), (&theirs, &names[1]));
+        let first_step = first_differing_step((&ours, &names[0]), (&theirs, &names[1]));
         Ok(Some(Difference { between: "in two processes".into(), seeds: differing, first_step }))
     }
 
     /// Runs each seed in a process of its own, `at_once` at a time.
-    fn traces_alone(&self, seeds: Seeds, at_once: NonZero<usize>) -> Result<Traces, String> {
-        let mut traces = Traces::new();
+    fn traces_alone(&self, seeds: Seeds, at_once: NonZero<usize>) -> Result<TraceHashes, String> {
+        let mut traces = TraceHashes::new();
         for first in (seeds.first..seeds.end).step_by(at_once.get()) {
             let batch = (first..seeds.end).take(at_once.get()).map(|seed| Seeds { first: seed, end: seed + 1 });
             let started = batch.map(|one| Ok((self.start(&["traces", "--seeds", &one.to_string()])?, one)));
             for (child, one) in started.collect::<Result<Vec<_>, String>>()? {
-                traces.extend(self.traces(child, one)?);
+                traces.extend(self.read_traces(child, one)?);
             }
         }
         Ok(traces)
     }
 
-    fn traces(&self, child: Child, seeds: Seeds) -> Result<Traces, String> {
+    fn read_traces(&self, child: Child, seeds: Seeds) -> Result<TraceHashes, String> {
         let parse =
             |line: &String| line.split_once(' ').and_then(|(seed, hash)| Some((seed.parse().ok()?, hash.into())));
-        let traces: Traces = self.lines(child)?.iter().filter_map(parse).collect();
+        let traces: TraceHashes = self.read_lines(child)?.iter().filter_map(parse).collect();
         if !traces.keys().copied().eq(seeds.first..seeds.end) {
             return Err(format!(
                 "{} printed {} traces for {} seeds",
@@ -110,17 +113,17 @@ impl Program {
         command.spawn().map_err(|error| format!("{}: {error}", self.path.display()))
     }
 
-    fn lines(&self, child: Child) -> Result<Vec<String>, String> {
+    fn read_lines(&self, child: Child) -> Result<Vec<String>, String> {
         output_lines(&self.path, child)
     }
 }
 
-fn differing_seeds(one: &Traces, other: &Traces) -> Vec<u64> {
+fn differing_seeds(one: &TraceHashes, other: &TraceHashes) -> Vec<u64> {
     one.iter().filter(|(seed, trace)| other.get(seed) != Some(trace)).map(|(seed, _)| *seed).collect()
 }
 
 /// Describes the first step in which two runs differ, after a few equal ones. Each run comes with its name.
-fn first_step((one, first): (&[String], &str), (other, second): (&[String], &str)) -> Option<String> {
+fn first_differing_step((one, first): (&[String], &str), (other, second): (&[String], &str)) -> Option<String> {
     let same = one.iter().zip(other).take_while(|(one, other)| one == other).count();
     if same == one.len().max(other.len()) {
         return None;

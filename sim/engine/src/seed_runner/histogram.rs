@@ -14,7 +14,7 @@ pub struct Histogram(BTreeMap<u64, u64>);
 
 impl Histogram {
     /// The histogram of a single time.
-    pub fn of(ms: u64) -> Histogram {
+    pub fn from_sample(ms: u64) -> Histogram {
         let mut step = 1;
         while ms / step >= EXACT_BELOW_MS {
             step *= 10;

@@ -11,8 +11,8 @@ use super::scenario::{Scenario, ScenarioId, replay_file};
 use super::seeds::{Seeds, Shard};
 use super::steps::StepTotals;
 use super::workers::{RunnerConfig, SeedResult};
-use crate::failure::sentence;
-use crate::world::{Build, Counts, Verdict, World};
+use crate::failure::describe_failure;
+use crate::world::{Build, Verdict, WorkCounts, World};
 
 /// The version of this format.
 pub const FORMAT_VERSION: u32 = 1;
@@ -88,7 +88,7 @@ pub struct RunTotals {
     /// Elapsed time. After a merge, the longest of any machine.
     pub wall_ms: u64,
     #[serde(flatten)]
-    pub counts: Counts,
+    pub counts: WorkCounts,
     /// The steps that were begun and skipped, if the world reports them.
     #[serde(default, skip_serializing_if = "StepTotals::is_empty")]
     pub steps: StepTotals,
@@ -139,24 +139,24 @@ impl Header {
 }
 
 /// The command that runs a seed again. If the build is known, a shell comment after the command names it.
-pub fn replay(world: &impl World, scenario: Option<&Scenario>, seed: u64) -> String {
+pub fn replay_command(world: &impl World, scenario: Option<&Scenario>, seed: u64) -> String {
     let command = match scenario {
         Some(scenario) => replay_file(world, &scenario.file, Some(seed)),
-        None => command(world, "replay", &seed.to_string()),
+        None => command_line(world, "replay", &seed.to_string()),
     };
     let build = world.build();
     if build == Build::default() { command } else { format!("{command}  # {build}") }
 }
 
 /// The command line that runs a subcommand of the world's program on a seed or a file.
-pub fn command(world: &impl World, verb: &str, of: &str) -> String {
+pub fn command_line(world: &impl World, subcommand: &str, of: &str) -> String {
     let arguments: String = world.arguments().iter().map(|argument| format!(" {argument}")).collect();
-    format!("{} {verb} {of}{arguments}", world.program())
+    format!("{} {subcommand} {of}{arguments}", world.program())
 }
 
 impl FailedSeed {
     /// The JSON line that reports a failed run. `None` if the run did not fail.
-    pub fn of(done: &SeedResult, config: &RunnerConfig<impl World>) -> Option<FailedSeed> {
+    pub fn from_result(done: &SeedResult, config: &RunnerConfig<impl World>) -> Option<FailedSeed> {
         let SeedResult { run, confirmation, kept } = done;
         let failure = run.verdict.failure.clone()?;
         let (reproduced, divergence) = match confirmation {
@@ -170,7 +170,7 @@ impl FailedSeed {
             at_ms: failure.at_ms,
             node: run.node.clone(),
             what: failure.what,
-            replay: replay(&config.world, config.scenario.as_ref(), run.seed),
+            replay: replay_command(&config.world, config.scenario.as_ref(), run.seed),
             reproduced,
             divergence,
             kept: kept.as_ref().and_then(|kept| Some(kept.as_ref().ok()?.file.display().to_string())),
@@ -184,8 +184,8 @@ impl FailedSeed {
     }
 
     /// The failure in one sentence.
-    pub fn sentence(&self) -> String {
-        sentence(&self.check, self.at_ms, self.node.as_deref(), &self.what)
+    pub fn describe(&self) -> String {
+        describe_failure(&self.check, self.at_ms, self.node.as_deref(), &self.what)
     }
 }
 
@@ -197,7 +197,7 @@ impl RunTotals {
     }
 
     /// The totals of a single run.
-    pub fn of(verdict: &Verdict) -> RunTotals {
+    pub fn from_verdict(verdict: &Verdict) -> RunTotals {
         let reached = verdict.reached.iter().filter(|(name, count)| *count > 0 && !StepTotals::is_reserved(name));
         let reached =
             reached.map(|(name, count)| ((*name).to_owned(), HitCounts { runs: 1, times: u64::from(*count) }));
@@ -205,8 +205,8 @@ impl RunTotals {
             seeds: 1,
             failed: u64::from(verdict.failure.is_some()),
             counts: verdict.counts,
-            steps: StepTotals::of(verdict),
-            converged_ms: verdict.converged_ms.map_or(Histogram::default(), Histogram::of),
+            steps: StepTotals::from_verdict(verdict),
+            converged_ms: verdict.converged_ms.map_or(Histogram::default(), Histogram::from_sample),
             coverage: reached.collect(),
             ..RunTotals::default()
         }

@@ -15,11 +15,11 @@ mod steps;
 mod summary;
 mod workers;
 
-pub(crate) use confirm::{Confirmation, Outcome, confirm_file};
+pub(crate) use confirm::{Confirmation, ReplayOutcome, confirm_file};
 pub(crate) use determinism::Program;
 pub(crate) use interrupt::{INTERRUPTED, Interrupt};
-pub use json_lines::command;
-pub(crate) use json_lines::{FailedSeed, Header, OutputLine, StopReason, replay};
+pub use json_lines::command_line;
+pub(crate) use json_lines::{FailedSeed, Header, OutputLine, StopReason, replay_command};
 pub(crate) use merge::{MergedResults, merge, read};
 pub(crate) use progress::Progress;
 pub(crate) use save::SavedPlan;
@@ -28,12 +28,12 @@ pub use scenario::replay_file;
 pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
 pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
-pub(crate) use summary::summary;
+pub(crate) use summary::format_summary;
 pub use workers::resolve_names;
 pub(crate) use workers::{Run, RunnerConfig, SeedResult, run, run_one, run_plan};
 
-pub use crate::panics::quietly;
+pub use crate::panics::without_panic_output;
 
 // Released names.
 #[doc(hidden)]
-pub use self::resolve_names as named;
+pub use self::{command_line as command, resolve_names as named, without_panic_output as quietly};

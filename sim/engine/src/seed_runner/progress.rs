@@ -53,7 +53,7 @@ impl Progress {
     }
 
     fn status_text(&self, sum: &RunTotals) -> String {
-        let (wall, cpu) = (rate(sum.seeds, sum.wall_ms), rate(sum.seeds, sum.cpu_ms));
+        let (wall, cpu) = (format_rate(sum.seeds, sum.wall_ms), format_rate(sum.seeds, sum.cpu_ms));
         let left = self.remaining_s(sum).map_or(String::new(), |left| format!("{left} s left  "));
         format!("{wall}/s  {cpu} per CPU-s  {left}{} failed", sum.failed)
     }
@@ -69,7 +69,7 @@ impl Progress {
 }
 
 /// Seeds per second, with one decimal below 10.
-pub(super) fn rate(seeds: u64, ms: u64) -> String {
+pub(super) fn format_rate(seeds: u64, ms: u64) -> String {
     let rate = seeds as f64 * 1000.0 / ms.max(1) as f64;
     if rate < 10.0 { format!("{rate:.1}") } else { format!("{rate:.0}") }
 }

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::scenario::plan_of;
+use super::scenario::plan_for_seed;
 use super::workers::RunnerConfig;
 use crate::failure::Failure;
 use crate::shrink::{Limit, replayable_text, shrink};
@@ -27,7 +27,7 @@ pub(super) fn save_plan<W: World>(
     let stem = config.scenario.as_ref().and_then(|scenario| scenario.file.file_stem());
     let prefix = stem.map_or(String::new(), |stem| format!("{}-", stem.display()));
     let file = dir.join(format!("{prefix}{seed}-{}.toml", failure.check));
-    let plan = plan_of(&config.world, config.scenario.as_ref(), seed);
+    let plan = plan_for_seed(&config.world, config.scenario.as_ref(), seed);
     let shrunk = is_reproducible.then(|| shrink(&config.world, &plan, config.shrink)).flatten();
     let (plan, limit) = shrunk.map_or((plan, None), |shrunk| (shrunk.plan, shrunk.limit));
     fs::write(&file, replayable_text(&plan)?).map_err(|error| format!("{}: {error}", file.display()))?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::json_lines::command;
+use super::json_lines::command_line;
 use crate::world::{Plan, World};
 
 /// The number of hexadecimal digits of the hash that identifies the contents of a scenario file.
@@ -47,7 +47,7 @@ impl Scenario {
 }
 
 /// The plan of a seed: the scenario with that seed, or else the plan that the world generates.
-pub fn plan_of<W: World>(world: &W, scenario: Option<&Scenario>, seed: u64) -> W::Plan {
+pub fn plan_for_seed<W: World>(world: &W, scenario: Option<&Scenario>, seed: u64) -> W::Plan {
     let Some(scenario) = scenario else { return world.draw(seed) };
     let mut plan = W::Plan::read("", &scenario.text).expect("the text was parsed when the file was read");
     plan.reseed(seed);
@@ -55,7 +55,7 @@ pub fn plan_of<W: World>(world: &W, scenario: Option<&Scenario>, seed: u64) -> W
 }
 
 /// The arguments by which `replay` selects the plan of a seed.
-pub fn selection(scenario: Option<&Scenario>, seed: u64) -> Vec<String> {
+pub fn replay_arguments(scenario: Option<&Scenario>, seed: u64) -> Vec<String> {
     match scenario {
         Some(scenario) => vec![file_argument(&scenario.file), "--seed".into(), seed.to_string()],
         None => vec![seed.to_string()],
@@ -65,7 +65,7 @@ pub fn selection(scenario: Option<&Scenario>, seed: u64) -> Vec<String> {
 /// The shell command that replays a plan file in this world, with another seed if one is given.
 pub fn replay_file(world: &impl World, file: &Path, seed: Option<u64>) -> String {
     let seed = seed.map_or(String::new(), |seed| format!(" --seed {seed}"));
-    command(world, "replay", &format!("{}{seed}", shell_word(&file_argument(file))))
+    command_line(world, "replay", &format!("{}{seed}", shell_word(&file_argument(file))))
 }
 
 /// A path as an argument that cannot be mistaken for a seed or an option.

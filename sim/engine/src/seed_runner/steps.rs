@@ -25,7 +25,7 @@ impl StepTotals {
         StepTotals { total, missing_target, missing_target_permille }
     }
 
-    pub fn of(verdict: &Verdict) -> StepTotals {
+    pub fn from_verdict(verdict: &Verdict) -> StepTotals {
         let count = |wanted: &str| {
             verdict.reached.iter().filter(|(name, _)| *name == wanted).map(|(_, count)| u64::from(*count)).sum()
         };

@@ -3,13 +3,13 @@
 use std::fmt::{self, Write as _};
 
 use super::json_lines::{FailedSeed, Header, HitCounts, RunTotals, StopReason};
-use super::progress::rate;
+use super::progress::format_rate;
 use super::seeds::Seeds;
 use super::steps::StepTotals;
 use crate::world::Build;
 
 /// Formats the results of one machine, or the merged results of several.
-pub fn summary(head: &Header, failed: &[FailedSeed], sum: &RunTotals) -> String {
+pub fn format_summary(head: &Header, failed: &[FailedSeed], sum: &RunTotals) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
     let _ = write(&mut text, head, failed, sum);
@@ -30,7 +30,7 @@ fn write(text: &mut String, head: &Header, failed: &[FailedSeed], sum: &RunTotal
     write!(text, "{seeds} of {planned} seeds in {ranges}{share}{scenario}, {} mode: ", head.world)?;
     writeln!(text, "{passed} passed, {} failed{ending}", sum.failed)?;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
-    let (wall, cpu) = (rate(*seeds, *wall_ms), rate(*seeds, *cpu_ms));
+    let (wall, cpu) = (format_rate(*seeds, *wall_ms), format_rate(*seeds, *cpu_ms));
     writeln!(text, "  {wall_s:.1} s, {wall} seeds per second; {cpu_s:.1} CPU-s, {cpu} seeds per CPU-second")?;
     let mean = |total: u64| total / (*seeds).max(1);
     let (calls, faults, delivered) = (mean(counts.calls), mean(counts.faults), mean(counts.delivered));
@@ -69,7 +69,7 @@ fn write_failures(text: &mut String, failed: &[FailedSeed], seeds: u64) -> fmt::
         writeln!(text, "\nFAILED: {} of {} seeds", failed.len(), seeds.max(failed.len() as u64))?;
     }
     for failed in failed {
-        writeln!(text, "\nseed {}: {}", failed.seed, failed.sentence())?;
+        writeln!(text, "\nseed {}: {}", failed.seed, failed.describe())?;
         failed.simulator_bug().iter().try_for_each(|line| writeln!(text, "{line}"))?;
         writeln!(text, "{}", failed.replay)?;
     }

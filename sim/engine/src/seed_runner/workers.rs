@@ -15,10 +15,10 @@ use super::confirm::{Confirmation, confirm};
 use super::interrupt::Interrupt;
 use super::json_lines::{RunTotals, StopReason};
 use super::save::{SavedPlan, save_plan};
-use super::scenario::{Scenario, plan_of};
+use super::scenario::{Scenario, plan_for_seed};
 use super::seeds::{Seeds, Shard};
 use crate::failure::Failure;
-use crate::panics::quietly;
+use crate::panics::without_panic_output;
 use crate::shrink::ShrinkLimits;
 use crate::world::{Plan, RunMode, Verdict, World};
 
@@ -92,7 +92,7 @@ pub fn run_plan<W: World>(world: &W, seed: u64, plan: impl FnOnce() -> W::Plan) 
 /// plan runs once more.
 pub fn resolve_names<W: World>(world: &W, plan: &W::Plan, failure: Failure) -> Failure {
     let history = world.run(plan, RunMode::WithHistory).history;
-    history.map_or(failure.clone(), |history| failure.in_names(&history))
+    history.map_or(failure.clone(), |history| failure.with_plan_names(&history))
 }
 
 /// Runs all configured seeds, or as many as the limits allow. `watch` is called with each result, and periodically
@@ -102,7 +102,7 @@ pub fn run<W: World>(
     interrupt: &Interrupt,
     mut watch: impl FnMut(Option<&SeedResult>, &RunTotals) -> Result<()>,
 ) -> Result<RunTotals> {
-    quietly(|| run_workers(config, interrupt, &mut watch))
+    without_panic_output(|| run_workers(config, interrupt, &mut watch))
 }
 
 fn run_workers<W: World>(
@@ -116,7 +116,7 @@ fn run_workers<W: World>(
         let (out, results) = mpsc::sync_channel(QUEUE_PER_WORKER * config.jobs);
         for _ in 0..config.jobs {
             let out = out.clone();
-            scope.spawn(|| work(config, &next, &failed, &stop, out));
+            scope.spawn(|| run_worker(config, &next, &failed, &stop, out));
         }
         // Only the workers may keep senders, so that the channel disconnects when the last one exits.
         drop(out);
@@ -125,7 +125,7 @@ fn run_workers<W: World>(
         let result = loop {
             let mut result = match results.recv_timeout(PROGRESS_INTERVAL) {
                 Ok(done) => {
-                    totals.merge(&RunTotals::of(&done.run.verdict));
+                    totals.merge(&RunTotals::from_verdict(&done.run.verdict));
                     watch(Some(&done), &totals)
                 }
                 Err(RecvTimeoutError::Timeout) => Ok(()),
@@ -182,7 +182,7 @@ fn stop_reason<W>(
     }
 }
 
-fn work<W: World>(
+fn run_worker<W: World>(
     config: &RunnerConfig<W>,
     next: &AtomicU64,
     failed: &AtomicU64,
@@ -193,7 +193,7 @@ fn work<W: World>(
         let index = next.fetch_add(1, Ordering::Relaxed);
         let Some(seed) = config.shard.seed(config.seeds, index) else { return };
         let (scenario, started) = (config.scenario.as_ref(), Instant::now());
-        let run = run_plan(&config.world, seed, || plan_of(&config.world, scenario, seed));
+        let run = run_plan(&config.world, seed, || plan_for_seed(&config.world, scenario, seed));
         let failure = run.verdict.failure.as_ref();
         if failure.is_some() && failed.fetch_add(1, Ordering::Relaxed) + 1 >= config.failures {
             stop.store(true, Ordering::Relaxed);

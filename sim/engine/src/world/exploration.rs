@@ -20,13 +20,13 @@ pub struct Exploration {
     /// The result of the run, equal to that of [`RunMode::Plain`](crate::RunMode::Plain).
     pub verdict: Verdict,
     points: BTreeMap<u64, u64>,
-    moments: Vec<Moment>,
+    moments: Vec<CrashPoint>,
 }
 
 /// The time at which a node wrote to its disk or sent a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Moment {
+pub struct CrashPoint {
     /// The true time.
     pub at_ms: u64,
     /// The index of the node.
@@ -40,7 +40,7 @@ impl Exploration {
     pub fn from_verdict(verdict: Verdict) -> Exploration {
         let mut exploration = Exploration::default();
         for (name, times) in verdict.reached.iter().filter(|(_, times)| *times > 0) {
-            exploration.reach((name, times.ilog2()), 0);
+            exploration.record_point((name, times.ilog2()), 0);
         }
         Exploration { verdict, ..exploration }
     }
@@ -49,23 +49,23 @@ impl Exploration {
     ///
     /// A point describes a kind of situation, such as `("restart", role)`. It should contain no time, node index or
     /// unbounded counter: if every run reaches a new point, coverage no longer distinguishes runs.
-    pub fn reach(&mut self, point: impl Hash, at_ms: u64) {
+    pub fn record_point(&mut self, point: impl Hash, at_ms: u64) {
         if self.points.len() < MAX_POINTS {
             self.points.entry(fingerprint(point)).or_insert(at_ms);
         }
     }
 
     /// Records that a node began a write to its disk.
-    pub fn wrote(&mut self, node: usize, at_ms: u64) {
-        self.note(Moment { at_ms, node, is_write: true });
+    pub fn record_write(&mut self, node: usize, at_ms: u64) {
+        self.add_crash_point(CrashPoint { at_ms, node, is_write: true });
     }
 
     /// Records that a node sent a message.
-    pub fn sent(&mut self, node: usize, at_ms: u64) {
-        self.note(Moment { at_ms, node, is_write: false });
+    pub fn record_send(&mut self, node: usize, at_ms: u64) {
+        self.add_crash_point(CrashPoint { at_ms, node, is_write: false });
     }
 
-    fn note(&mut self, moment: Moment) {
+    fn add_crash_point(&mut self, moment: CrashPoint) {
         if self.moments.len() < MAX_MOMENTS && self.moments.last() != Some(&moment) {
             self.moments.push(moment);
         }
@@ -77,7 +77,7 @@ impl Exploration {
     }
 
     /// The writes and sends, in the order in which they were recorded.
-    pub fn moments(&self) -> &[Moment] {
+    pub fn crash_points(&self) -> &[CrashPoint] {
         &self.moments
     }
 }
@@ -92,19 +92,19 @@ pub struct Branch<'a, P> {
     /// to this time reaches the point again.
     pub at_ms: u64,
     /// The writes and sends of the run.
-    pub moments: &'a [Moment],
+    pub moments: &'a [CrashPoint],
     /// The source of every random choice of this branch.
     pub rng: KeyedRng,
 }
 
 impl<'a, P> Branch<'a, P> {
     /// A branch from the run of `plan`, at `at_ms`.
-    pub fn new(plan: &'a P, at_ms: u64, moments: &'a [Moment], rng: KeyedRng) -> Branch<'a, P> {
+    pub fn new(plan: &'a P, at_ms: u64, moments: &'a [CrashPoint], rng: KeyedRng) -> Branch<'a, P> {
         Branch { plan, at_ms, moments, rng }
     }
 
     /// Picks a write or a send at or after [`Branch::at_ms`], most often one of the first few.
-    pub fn moment(&self, rng: KeyedRng) -> Option<Moment> {
+    pub fn pick_crash_point(&self, rng: KeyedRng) -> Option<CrashPoint> {
         let later = || self.moments.iter().filter(|moment| moment.at_ms >= self.at_ms);
         let window = (later().count() as u64).min(2 << rng.at(0).below(9));
         later().nth(rng.at(1).below(window) as usize).copied()
@@ -113,15 +113,15 @@ impl<'a, P> Branch<'a, P> {
 
 /// What is known about a plan before it runs: its features, and an estimate of its cost.
 #[derive(Clone, Debug)]
-pub struct Outline {
+pub struct PlanOutline {
     pub(crate) features: Vec<u64>,
     pub(crate) cost: u64,
 }
 
-impl Outline {
+impl PlanOutline {
     /// An outline without features. `cost` estimates the CPU time of a run, in any unit that all plans share.
-    pub fn new(cost: u64) -> Outline {
-        Outline { features: Vec::new(), cost: cost.max(1) }
+    pub fn new(cost: u64) -> PlanOutline {
+        PlanOutline { features: Vec::new(), cost: cost.max(1) }
     }
 
     /// Adds a feature, such as a kind of step or a pair of steps on one object. Duplicates count once.
@@ -153,6 +153,6 @@ impl Hasher for Fingerprint {
     }
 
     fn finish(&self) -> u64 {
-        KeyedRng::of(self.0, 0).word()
+        KeyedRng::new(self.0, 0).to_u64()
     }
 }

@@ -7,9 +7,9 @@ use anyhow::Result;
 use serde::Serialize;
 use symbolon_engine::mutant_search::{self, SearchOutcome};
 use symbolon_engine::search;
-use symbolon_engine::seed_runner::quietly;
+use symbolon_engine::seed_runner::without_panic_output;
 
-use super::Mutants;
+use super::MutantOptions;
 use crate::mutants::CatalogueEntry;
 use crate::plan::Plan;
 use crate::report::out;
@@ -21,7 +21,7 @@ const STRIDE: u64 = 1_000_007;
 
 /// The searches of one method for one mutant.
 #[derive(Serialize)]
-struct Times {
+struct SearchTimes {
     /// The CPU time of each start. A search that reached the limit counts with the time that it used.
     cpu_s: Vec<f64>,
     median_cpu_s: f64,
@@ -32,23 +32,23 @@ struct Times {
 #[derive(Serialize)]
 struct Comparison {
     compared: &'static str,
-    random: Times,
-    guided: Times,
+    random: SearchTimes,
+    guided: SearchTimes,
 }
 
-impl Times {
+impl SearchTimes {
     /// Runs a search from each start. The starts lie beyond `--from`, whose result selected the mutant.
     fn measure(
-        arguments: &Mutants,
+        arguments: &MutantOptions,
         world: &Simulation,
         hunt: fn(&Simulation, u64, Duration) -> SearchOutcome<Plan>,
-    ) -> Times {
+    ) -> SearchTimes {
         let limit = Duration::from_secs(arguments.seconds);
         let starts = (1..=arguments.starts).map(|number| arguments.from.wrapping_add(number * STRIDE));
-        let hunts: Vec<_> = starts.map(|start| quietly(|| hunt(world, start, limit))).collect();
+        let hunts: Vec<_> = starts.map(|start| without_panic_output(|| hunt(world, start, limit))).collect();
         let cpu_s: Vec<f64> = hunts.iter().map(|hunt| hunt.spent.as_millis() as f64 / 1000.0).collect();
         let missed = hunts.iter().filter(|hunt| hunt.catch.is_none()).count();
-        Times { median_cpu_s: median(cpu_s.clone()), cpu_s, missed }
+        SearchTimes { median_cpu_s: median(cpu_s.clone()), cpu_s, missed }
     }
 
     /// Whether the median includes a search that reached the limit, so that the true median is higher.
@@ -56,7 +56,7 @@ impl Times {
         self.missed * 2 >= self.cpu_s.len()
     }
 
-    fn columns(&self) -> String {
+    fn format_columns(&self) -> String {
         let median = format!("{}{:.2}", if self.is_lower_bound() { ">" } else { "" }, self.median_cpu_s);
         format!("{median:>8} {:>6}", self.missed)
     }
@@ -69,7 +69,7 @@ fn median(mut values: Vec<f64>) -> f64 {
 }
 
 /// Prints a row for each mutant as soon as it is measured, and then the totals.
-pub(super) fn compare(arguments: &Mutants, members: &[&CatalogueEntry]) -> Result<()> {
+pub(super) fn compare(arguments: &MutantOptions, members: &[&CatalogueEntry]) -> Result<()> {
     if members.is_empty() {
         return Ok(());
     }
@@ -80,15 +80,21 @@ pub(super) fn compare(arguments: &Mutants, members: &[&CatalogueEntry]) -> Resul
     }
     let (mut random_s, mut guided_s) = (0.0, 0.0);
     for member in members {
-        let random = Times::measure(arguments, &member.world(), mutant_search::find_mutant);
-        let guided = Times::measure(arguments, &member.world(), search::find_mutant);
+        let random = SearchTimes::measure(arguments, &member.simulation(), mutant_search::find_mutant);
+        let guided = SearchTimes::measure(arguments, &member.simulation(), search::find_mutant);
         random_s += random.median_cpu_s;
         guided_s += guided.median_cpu_s;
         if arguments.json {
             writeln!(out(), "{}", serde_json::to_string(&Comparison { compared: member.name, random, guided })?)?;
         } else {
             let ratio = guided.median_cpu_s / random.median_cpu_s;
-            writeln!(out(), "{:<30} {} {} {ratio:>6.2}", member.name, random.columns(), guided.columns())?;
+            writeln!(
+                out(),
+                "{:<30} {} {} {ratio:>6.2}",
+                member.name,
+                random.format_columns(),
+                guided.format_columns()
+            )?;
         }
     }
     if !arguments.json {

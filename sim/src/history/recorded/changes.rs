@@ -4,7 +4,7 @@
 //! placeholder, which makes them conflict as much as possible. Each creation and deletion has a placeholder of its own.
 
 /// The actions for one kind of change, as the contents of `do = { … }`. `%` stands for the number of the change.
-pub(super) struct Recipe {
+pub(super) struct ChangeRecipe {
     /// The names under which nodes record the change.
     requests: &'static [&'static str],
     /// Creates the objects that existed before the recording began. Equal actions run once.
@@ -33,11 +33,11 @@ const fn recipe(
     setup: &'static [&'static str],
     before: &'static [&'static str],
     actions: &'static [&'static str],
-) -> Recipe {
-    Recipe { requests, setup, before, actions }
+) -> ChangeRecipe {
+    ChangeRecipe { requests, setup, before, actions }
 }
 
-const RECIPES: &[Recipe] = &[
+const RECIPES: &[ChangeRecipe] = &[
     recipe(&["create_client", "register"], &[], &[], &[r#"create-client = "app-%""#]),
     recipe(&["edit_client"], &[APP], &[], &[r#"edit-client = "app", name = "Version %""#]),
     recipe(&["rotate_secret"], &[APP], &[], &[r#"rotate-secret = "app""#]),
@@ -96,6 +96,6 @@ const RECIPES: &[Recipe] = &[
 ];
 
 /// The recipe for a recorded kind of change, if the scenario format has an action for it.
-pub(super) fn recipe_for(request: &str) -> Option<&'static Recipe> {
+pub(super) fn recipe_for(request: &str) -> Option<&'static ChangeRecipe> {
     RECIPES.iter().find(|recipe| recipe.requests.contains(&request))
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::recording::RecordedEvent;
 
-use super::file::{Line, MAX_TIME_MS, Recording};
+use super::file::{MAX_TIME_MS, ParsedLine, Recording};
 
 /// A running node writes a `clocks` line this often.
 pub(super) const BEAT_MS: i64 = 10_000;
@@ -24,7 +24,7 @@ const BUCKET_MS: i64 = 60_000;
 
 /// What is known about the clock at one line.
 #[derive(Clone, Copy)]
-pub(super) struct Reading {
+pub(super) struct ClockEstimate {
     /// How far the node's clock is ahead.
     pub offset_ms: i64,
     /// The time at which a `clocks` line was due, by the node's clock, if this line shows that it was late.
@@ -47,7 +47,7 @@ struct Segment {
 }
 
 /// A measurement of a peer's clock, at the wall clock time of the line that contains it.
-struct Sample {
+struct OffsetSample {
     segment: usize,
     peer: usize,
     wall_ms: i64,
@@ -57,19 +57,20 @@ struct Sample {
 #[derive(Default)]
 struct Estimator {
     segments: Vec<Segment>,
-    samples: Vec<Sample>,
+    samples: Vec<OffsetSample>,
     /// The node, the bucket of wall clock time, and the segment of every line.
     index: BTreeSet<(usize, i64, usize)>,
 }
 
 /// The readings for each line of each recording.
-pub(super) fn estimate(recordings: &[Recording], places: &BTreeMap<NodeId, usize>) -> Vec<Vec<Reading>> {
+pub(super) fn estimate(recordings: &[Recording], places: &BTreeMap<NodeId, usize>) -> Vec<Vec<ClockEstimate>> {
     let mut estimator = Estimator::default();
     let peer = |id: &NodeId| places.get(id).copied().filter(|place| *place < recordings.len());
-    let lines: Vec<_> = recordings.iter().enumerate().map(|(node, one)| estimator.scan(node, one, &peer)).collect();
-    estimator.relate();
-    estimator.solve();
-    let reading = |(segment, missed_beat_ms): (usize, Option<i64>)| Reading {
+    let lines: Vec<_> =
+        recordings.iter().enumerate().map(|(node, one)| estimator.scan_recording(node, one, &peer)).collect();
+    estimator.derive_bounds();
+    estimator.solve_offsets();
+    let reading = |(segment, missed_beat_ms): (usize, Option<i64>)| ClockEstimate {
         offset_ms: estimator.segments[segment].offset_ms.unwrap_or_default(),
         missed_beat_ms,
     };
@@ -78,15 +79,15 @@ pub(super) fn estimate(recordings: &[Recording], places: &BTreeMap<NodeId, usize
 
 /// Follows the `clocks` lines of a node, to find the places where its clock may have been stepped.
 #[derive(Default)]
-struct Beats {
+struct ClockStepDetector {
     /// The wall clock at the last beat, or at the last event from which the next beat is expected.
     last_ms: i64,
     is_exact: bool,
 }
 
-impl Beats {
+impl ClockStepDetector {
     /// The step between two lines, if there may be one (zero if its size is unknown), and the time of a missed beat.
-    fn advance(&mut self, before: &Line, line: &Line) -> (Option<i64>, Option<i64>) {
+    fn advance(&mut self, before: &ParsedLine, line: &ParsedLine) -> (Option<i64>, Option<i64>) {
         let (gap_ms, due_ms) = (line.wall_ms() - before.wall_ms(), self.last_ms + BEAT_MS);
         let is_beat = matches!(line.what, RecordedEvent::Clocks(_));
         let found = match line.elapsed_ms(before) {
@@ -105,7 +106,7 @@ impl Beats {
             None => (None, None),
         };
         if is_beat || found.0.is_some() {
-            *self = Beats { last_ms: line.wall_ms(), is_exact: is_beat };
+            *self = ClockStepDetector { last_ms: line.wall_ms(), is_exact: is_beat };
         }
         found
     }
@@ -113,13 +114,13 @@ impl Beats {
 
 impl Estimator {
     /// Splits a recording into segments and collects its measurements. Returns each line's segment and missed beat.
-    fn scan(
+    fn scan_recording(
         &mut self,
         node: usize,
         recording: &Recording,
         peer: &dyn Fn(&NodeId) -> Option<usize>,
     ) -> Vec<(usize, Option<i64>)> {
-        let mut beats = Beats { last_ms: recording.lines[0].wall_ms(), is_exact: false };
+        let mut beats = ClockStepDetector { last_ms: recording.lines[0].wall_ms(), is_exact: false };
         // For each peer: the last measurement, the first one in this segment, and whether it is still to be used.
         let mut known: BTreeMap<usize, (i64, i64, bool)> = BTreeMap::new();
         let (mut found, mut stepped_ms, mut has_drifted, mut is_stale) = (Vec::new(), 0_i64, false, false);
@@ -150,7 +151,7 @@ impl Estimator {
                 // A node repeats a measurement until the peer's next frame, so only a changed one is known to be
                 // recent. A large change is used twice, because it cannot be attributed just after the peer's step.
                 if (is_first || *is_pending || ahead_ms != *last_ms) && !is_stale && peer != node {
-                    self.samples.push(Sample { segment, peer, wall_ms, ahead_ms });
+                    self.samples.push(OffsetSample { segment, peer, wall_ms, ahead_ms });
                 }
                 *is_pending = (ahead_ms - *last_ms).abs() > TOLERANCE_MS && !is_stale;
                 has_drifted |= (ahead_ms - *first_ms).abs() > TOLERANCE_MS;
@@ -162,7 +163,7 @@ impl Estimator {
     }
 
     /// The segment in which the peer sent the measured frame, unless several are possible.
-    fn measured_segment(&self, sample: &Sample) -> Option<usize> {
+    fn measured_segment(&self, sample: &OffsetSample) -> Option<usize> {
         let latest_ms = sample.wall_ms + sample.ahead_ms;
         let bucket = latest_ms / BUCKET_MS;
         let near = self.index.range((sample.peer, bucket - 1, 0)..=(sample.peer, bucket + 1, usize::MAX));
@@ -178,7 +179,7 @@ impl Estimator {
     }
 
     /// Turns the samples into bounds between segments.
-    fn relate(&mut self) {
+    fn derive_bounds(&mut self) {
         let samples = std::mem::take(&mut self.samples);
         let directions: BTreeSet<_> = samples.iter().map(|one| (self.segments[one.segment].node, one.peer)).collect();
         for sample in &samples {
@@ -197,19 +198,20 @@ impl Estimator {
     }
 
     /// Estimates each segment from those that are estimated already, beginning with the first node's first segment.
-    fn solve(&mut self) {
+    fn solve_offsets(&mut self) {
         for root in 0..self.segments.len() {
             let mut queue = VecDeque::from([root]);
             while let Some(segment) = queue.pop_front() {
                 if self.segments[segment].offset_ms.is_none() {
-                    self.segments[segment].offset_ms = Some(self.offset_of(segment).clamp(-MAX_TIME_MS, MAX_TIME_MS));
+                    self.segments[segment].offset_ms =
+                        Some(self.estimate_offset(segment).clamp(-MAX_TIME_MS, MAX_TIME_MS));
                     queue.extend(&self.segments[segment].related);
                 }
             }
         }
     }
 
-    fn offset_of(&self, place: usize) -> i64 {
+    fn estimate_offset(&self, place: usize) -> i64 {
         let segment = &self.segments[place];
         let is_same_node = |other: &&Segment| other.node == segment.node;
         let earlier = self.segments[..place].iter().rev().take_while(is_same_node);

@@ -15,7 +15,7 @@ pub(super) const MAX_TIME_MS: i64 = 253_402_300_799_999;
 /// The lines that one node recorded.
 pub struct Recording {
     pub(super) head: RecordingHeader,
-    pub(super) lines: Vec<Line>,
+    pub(super) lines: Vec<ParsedLine>,
     /// Lines that could not be read, each with the reason.
     pub unread: Vec<String>,
 }
@@ -23,7 +23,7 @@ pub struct Recording {
 /// A recorded line. Release 12eaf8d does not write the optional fields.
 #[derive(Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
-pub(super) struct Line {
+pub(super) struct ParsedLine {
     at_ms: u64,
     monotonic_ms: Option<u64>,
     paused_ms: Option<u64>,
@@ -31,24 +31,24 @@ pub(super) struct Line {
     pub what: RecordedEvent,
 }
 
-fn bounded(ms: u64) -> i64 {
+fn clamp_time_ms(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(MAX_TIME_MS).min(MAX_TIME_MS)
 }
 
-impl Line {
+impl ParsedLine {
     /// The node's wall clock.
     pub fn wall_ms(&self) -> i64 {
-        bounded(self.at_ms)
+        clamp_time_ms(self.at_ms)
     }
 
     /// How long the process did not run just before this line, if the node measured a pause.
     pub fn paused_ms(&self) -> Option<i64> {
-        self.paused_ms.map(bounded)
+        self.paused_ms.map(clamp_time_ms)
     }
 
     /// The time since an earlier line of the same process by the monotonic clock, if both lines have a reading.
-    pub fn elapsed_ms(&self, earlier: &Line) -> Option<i64> {
-        Some(bounded(self.monotonic_ms?.checked_sub(earlier.monotonic_ms?)?))
+    pub fn elapsed_ms(&self, earlier: &ParsedLine) -> Option<i64> {
+        Some(clamp_time_ms(self.monotonic_ms?.checked_sub(earlier.monotonic_ms?)?))
     }
 
     /// Whether the node started here, as opposed to rotating its file.
@@ -67,11 +67,11 @@ impl Recording {
     /// # Errors
     /// The file cannot be read, is not a recording, or has another version.
     pub fn read(path: &Path) -> Result<Recording, String> {
-        let former = rotated(path);
+        let name = rotated_path(path);
         let (mut lines, mut unread) = (Vec::new(), Vec::new());
-        for path in [former.as_path()].into_iter().filter(|former| former.exists()).chain([path]) {
+        for path in [name.as_path()].into_iter().filter(|name| name.exists()).chain([path]) {
             // The text is leaked, because facts contain `&'static str`.
-            let text: &'static str = text_of(path)?.leak();
+            let text: &'static str = read_lossy(path)?.leak();
             // A node that crashes while it rotates its file leaves the new one without a complete line.
             let is_torn = !lines.is_empty() && !text.contains('\n');
             if !is_torn {
@@ -88,7 +88,7 @@ impl Recording {
                 }
             }
         }
-        let head = lines.iter().rev().find_map(|line: &Line| match &line.what {
+        let head = lines.iter().rev().find_map(|line: &ParsedLine| match &line.what {
             RecordedEvent::Recording(head) => Some(head.clone()),
             _ => None,
         });
@@ -102,7 +102,7 @@ impl Recording {
     /// A file cannot be read as a recording, or two files are from the same node.
     pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Recording>, String> {
         let mut recordings: Vec<(&Path, Recording)> = Vec::new();
-        for path in paths.iter().filter(|path| !paths.iter().any(|other| rotated(other) == **path)) {
+        for path in paths.iter().filter(|path| !paths.iter().any(|other| rotated_path(other) == **path)) {
             let recording = Recording::read(path)?;
             if let Some((other, _)) = recordings.iter().find(|(_, known)| known.head.node == recording.head.node) {
                 return Err(format!(
@@ -124,14 +124,14 @@ impl Recording {
     }
 }
 
-fn rotated(path: &Path) -> PathBuf {
-    let mut former = OsString::from(path);
-    former.push(".1");
-    former.into()
+fn rotated_path(path: &Path) -> PathBuf {
+    let mut name = OsString::from(path);
+    name.push(".1");
+    name.into()
 }
 
 /// The text of a file. Damaged bytes make only their own lines unreadable.
-fn text_of(path: &Path) -> Result<String, String> {
+fn read_lossy(path: &Path) -> Result<String, String> {
     text::read(path).or_else(|problem| {
         let bytes = std::fs::read(path).map_err(|_| problem)?;
         Ok(text::normalize(&String::from_utf8_lossy(&bytes)))

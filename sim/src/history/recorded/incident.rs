@@ -7,8 +7,8 @@ use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::RecordedEvent;
 
 use super::clocks;
-use super::file::{Line, MAX_TIME_MS, Recording};
-use super::links::{self, Links};
+use super::file::{MAX_TIME_MS, ParsedLine, Recording};
+use super::links::{self, InferredLinkFaults};
 use super::outages::{self, Outage};
 use crate::plan::MAX_NODES;
 
@@ -16,13 +16,13 @@ use crate::plan::MAX_NODES;
 const JOIN_MS: i64 = 30_000;
 
 /// A line with its corrected time. All times in an incident are Unix milliseconds by the first node's initial clock.
-pub(super) struct Event<'a> {
+pub(super) struct IncidentEvent<'a> {
     pub at_ms: i64,
     /// How far the node's clock was ahead.
     pub offset_ms: i64,
     /// Whether the `clocks` line that was due before this line is missing or late.
     pub is_late: bool,
-    pub line: &'a Line,
+    pub line: &'a ParsedLine,
 }
 
 /// The events of all nodes, and the faults that were inferred from them.
@@ -32,11 +32,11 @@ pub struct Incident<'a> {
     pub(super) nodes: Vec<(String, NodeId)>,
     places: BTreeMap<NodeId, usize>,
     /// The events of each node that has a recording, in time order.
-    pub(super) events: Vec<Vec<Event<'a>>>,
+    pub(super) events: Vec<Vec<IncidentEvent<'a>>>,
     pub(super) begin_ms: i64,
     pub(super) end_ms: i64,
     pub(super) outages: Vec<Outage>,
-    pub(super) links: Links,
+    pub(super) links: InferredLinkFaults,
 }
 
 /// The part of an incident that a report or a scenario covers. Times are Unix milliseconds.
@@ -50,14 +50,17 @@ pub struct Window {
 
 impl<'a> Incident<'a> {
     /// Analyzes the recordings of a cluster's nodes.
-    pub fn of(recordings: &'a [Recording]) -> Incident<'a> {
-        let (nodes, places) = nodes_of(recordings);
+    pub fn from_recordings(recordings: &'a [Recording]) -> Incident<'a> {
+        let (nodes, places) = index_nodes(recordings);
         let readings = clocks::estimate(recordings, &places);
-        let events: Vec<Vec<Event<'a>>> =
-            recordings.iter().zip(readings).map(|(recording, readings)| events_of(recording, &readings)).collect();
+        let events: Vec<Vec<IncidentEvent<'a>>> = recordings
+            .iter()
+            .zip(readings)
+            .map(|(recording, readings)| incident_events(recording, &readings))
+            .collect();
         let begin_ms = events.iter().filter_map(|events| Some(events.first()?.at_ms)).min().unwrap_or(0);
         let end_ms = events.iter().filter_map(|events| Some(events.last()?.at_ms)).max().unwrap_or(0);
-        let (outages, links) = (Vec::new(), Links::default());
+        let (outages, links) = (Vec::new(), InferredLinkFaults::default());
         let mut incident = Incident { recordings, nodes, places, events, begin_ms, end_ms, outages, links };
         incident.outages = outages::infer(&incident);
         incident.links = links::infer(&incident);
@@ -98,7 +101,7 @@ impl<'a> Incident<'a> {
     }
 
     /// The first and last time of a window, or `None` if it is outside the recordings.
-    pub(super) fn bounds(&self, window: Window) -> Option<(i64, i64)> {
+    pub(super) fn window_bounds(&self, window: Window) -> Option<(i64, i64)> {
         let to_ms = window.to_ms.map_or(self.end_ms, |to_ms| to_ms.min(self.end_ms));
         let earliest_ms = window.last_ms.map_or(0, |last_ms| to_ms.saturating_sub_unsigned(last_ms));
         let from_ms = window.from_ms.unwrap_or(0).max(earliest_ms).max(self.begin_ms);
@@ -109,29 +112,29 @@ impl<'a> Incident<'a> {
     ///
     /// # Errors
     /// A message with the period that the recordings cover.
-    pub fn check(&self, window: Window) -> Result<(), String> {
-        self.bounds(window).map(drop).ok_or_else(|| {
-            let (begin, end) = (super::utc(self.begin_ms), super::utc(self.end_ms));
+    pub fn check_window(&self, window: Window) -> Result<(), String> {
+        self.window_bounds(window).map(drop).ok_or_else(|| {
+            let (begin, end) = (super::format_utc(self.begin_ms), super::format_utc(self.end_ms));
             format!("the selected period is empty; the recordings cover {begin} to {end} UTC")
         })
     }
 }
 
-fn events_of<'a>(recording: &'a Recording, readings: &[clocks::Reading]) -> Vec<Event<'a>> {
-    let (mut now_ms, mut former_offset_ms) = (0, 0);
-    let event = |(line, reading): (&'a Line, &clocks::Reading)| {
+fn incident_events<'a>(recording: &'a Recording, readings: &[clocks::ClockEstimate]) -> Vec<IncidentEvent<'a>> {
+    let (mut now_ms, mut previous_offset_ms) = (0, 0);
+    let event = |(line, reading): (&'a ParsedLine, &clocks::ClockEstimate)| {
         now_ms = (line.wall_ms() - reading.offset_ms).clamp(now_ms, MAX_TIME_MS);
         // A beat that only seemed late because the clock was stepped is on time by the corrected clock.
         let is_late =
-            reading.missed_beat_ms.is_some_and(|due_ms| now_ms > due_ms - former_offset_ms + clocks::LATE_MS);
-        former_offset_ms = reading.offset_ms;
-        Event { at_ms: now_ms, offset_ms: reading.offset_ms, is_late, line }
+            reading.missed_beat_ms.is_some_and(|due_ms| now_ms > due_ms - previous_offset_ms + clocks::LATE_MS);
+        previous_offset_ms = reading.offset_ms;
+        IncidentEvent { at_ms: now_ms, offset_ms: reading.offset_ms, is_late, line }
     };
     recording.lines.iter().zip(readings).map(event).collect()
 }
 
 /// The nodes, and the index of each ID. Peers without a recording are added up to the size limit of a scenario.
-fn nodes_of(recordings: &[Recording]) -> (Vec<(String, NodeId)>, BTreeMap<NodeId, usize>) {
+fn index_nodes(recordings: &[Recording]) -> (Vec<(String, NodeId)>, BTreeMap<NodeId, usize>) {
     let mut nodes: Vec<_> = recordings.iter().map(|one| (one.head.name.clone(), one.head.node)).collect();
     let ids = recordings.iter().enumerate().flat_map(|(place, one)| one.ids().map(move |id| (id, place)));
     let mut places: BTreeMap<NodeId, usize> = ids.collect();

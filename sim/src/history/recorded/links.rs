@@ -6,7 +6,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 
 use super::incident::Incident;
-use super::outages::{Cause, Outage};
+use super::outages::{Outage, OutageCause};
 
 /// A round that began during a fault can still time out this long after the fault has ended.
 const TIMEOUT_MS: i64 = 6_000;
@@ -21,7 +21,7 @@ const LOST_MS: i64 = 60_000;
 const DELIVERY_MS: i64 = 50;
 
 /// Links that were down at the same time.
-pub(super) struct Cut {
+pub(super) struct InferredCut {
     /// The sender and the receiver of each link.
     pub links: BTreeSet<(usize, usize)>,
     /// The time of the first failed round.
@@ -29,12 +29,12 @@ pub(super) struct Cut {
     /// The last time at which a message is known to have crossed one of the links before.
     contact_ms: i64,
     last_failure_ms: i64,
-    end: End,
+    end: CutEnd,
 }
 
 /// What ended a cut. If the links of one cut disagree, the first variant and then the earliest time counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum End {
+enum CutEnd {
     /// A message arrived at this time.
     Contact(i64),
     /// The peer still counts as unreachable when the recordings end.
@@ -44,9 +44,9 @@ enum End {
 }
 
 #[derive(Default)]
-pub(super) struct Links {
+pub(super) struct InferredLinkFaults {
     /// In the order of their first failed round.
-    pub cuts: Vec<Cut>,
+    pub cuts: Vec<InferredCut>,
     /// The times of single failed rounds, which show a lost message but no period without a connection.
     pub isolated_ms: Vec<i64>,
 }
@@ -64,7 +64,7 @@ enum LinkEvidence {
 
 /// What one end of a link saw during an episode.
 #[derive(Clone, Copy, Default)]
-struct Side {
+struct EndpointEvidence {
     failures: usize,
     /// The failures after the other end had reported this one as unreachable.
     late_failures: usize,
@@ -78,14 +78,14 @@ struct Side {
 }
 
 /// A period in which rounds between two nodes failed.
-struct Episode {
+struct FailureEpisode {
     from_ms: i64,
     contact_ms: i64,
     last_failure_ms: i64,
-    sides: [Side; 2],
+    sides: [EndpointEvidence; 2],
 }
 
-impl Cut {
+impl InferredCut {
     /// The earliest time at which the first failed round can have begun. A change that this round carried must not
     /// cross the cut in the scenario.
     pub fn start_ms(&self) -> i64 {
@@ -95,37 +95,37 @@ impl Cut {
     /// `None` if the cut lasts beyond the end of the recordings.
     pub fn to_ms(&self) -> Option<i64> {
         match self.end {
-            End::Contact(at_ms) => Some(at_ms.max(self.from_ms + 1)),
-            End::Never => None,
-            End::Unknown => Some(self.last_failure_ms + 1),
+            CutEnd::Contact(at_ms) => Some(at_ms.max(self.from_ms + 1)),
+            CutEnd::Never => None,
+            CutEnd::Unknown => Some(self.last_failure_ms + 1),
         }
     }
 
     /// The groups of a partition of `count` nodes that cuts exactly these links, if there is one.
-    pub fn groups(&self, count: usize) -> Option<Vec<Vec<usize>>> {
+    pub fn partition_groups(&self, count: usize) -> Option<Vec<Vec<usize>>> {
         let reached = |node| (0..count).filter(|other| !self.links.contains(&(node, *other))).collect::<Vec<_>>();
         let groups: BTreeSet<Vec<usize>> = (0..count).map(reached).collect();
         (groups.iter().map(Vec::len).sum::<usize>() == count).then(|| groups.into_iter().collect())
     }
 }
 
-pub(super) fn infer(incident: &Incident<'_>) -> Links {
-    let mut found = Links::default();
+pub(super) fn infer(incident: &Incident<'_>) -> InferredLinkFaults {
+    let mut found = InferredLinkFaults::default();
     let mut singles = Vec::new();
-    for (pair, signs) in signs(incident) {
-        for (episode, end) in episodes(&signs) {
-            if episode.sides.iter().map(|side| side.failures).sum::<usize>() == 1 && end == End::Unknown {
+    for (pair, evidence) in collect_evidence(incident) {
+        for (episode, end) in find_episodes(&evidence) {
+            if episode.sides.iter().map(|side| side.failures).sum::<usize>() == 1 && end == CutEnd::Unknown {
                 found.isolated_ms.push(episode.from_ms);
                 continue;
             }
-            let links = episode.links(pair, pair[1] < incident.events.len());
-            let Episode { from_ms, contact_ms, last_failure_ms, .. } = episode;
-            singles.push(Cut { links, from_ms, contact_ms, last_failure_ms, end });
+            let links = episode.failed_links(pair, pair[1] < incident.events.len());
+            let FailureEpisode { from_ms, contact_ms, last_failure_ms, .. } = episode;
+            singles.push(InferredCut { links, from_ms, contact_ms, last_failure_ms, end });
         }
     }
     singles.sort_by_key(|cut| cut.from_ms);
     for cut in singles {
-        let end_ms = |cut: &Cut| cut.to_ms().unwrap_or(incident.end_ms);
+        let end_ms = |cut: &InferredCut| cut.to_ms().unwrap_or(incident.end_ms);
         let mut recent = found.cuts.iter_mut().rev().take_while(|known| cut.from_ms - known.from_ms <= HEARTBEAT_MS);
         // Each pair of nodes notices the start and the end of one partition at a different time.
         let same = recent.find(|known| {
@@ -147,8 +147,8 @@ pub(super) fn infer(incident: &Incident<'_>) -> Links {
 }
 
 /// For each pair of nodes, what its ends saw, in time order. The number is the observer's position in the pair.
-fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, LinkEvidence)>> {
-    let mut signs: BTreeMap<[usize; 2], Vec<_>> = BTreeMap::new();
+fn collect_evidence(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, LinkEvidence)>> {
+    let mut evidence: BTreeMap<[usize; 2], Vec<_>> = BTreeMap::new();
     // Other reasons are answers of the peer, which show that the link works.
     let is_silence = |reason: &Option<Reject>| matches!(reason, None | Some(Reject::Unavailable));
     // A reply that this node rejects is recorded as a rejection, followed by a failed round.
@@ -173,18 +173,18 @@ fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, LinkE
         if matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) && is_explained() {
             continue;
         }
-        signs.entry([node.min(peer), node.max(peer)]).or_default().push((at_ms, usize::from(node > peer), sign));
+        evidence.entry([node.min(peer), node.max(peer)]).or_default().push((at_ms, usize::from(node > peer), sign));
     }
-    for (pair, signs) in &mut signs {
+    for (pair, evidence) in &mut evidence {
         for (side, events) in
             pair.iter().enumerate().filter_map(|(side, node)| Some((side, incident.events.get(*node)?)))
         {
             let starts = events.iter().filter(|event| event.line.is_start());
-            signs.extend(starts.map(|event| (event.at_ms, side, LinkEvidence::Started)));
+            evidence.extend(starts.map(|event| (event.at_ms, side, LinkEvidence::Started)));
         }
-        signs.sort_by_key(|(at_ms, ..)| *at_ms);
+        evidence.sort_by_key(|(at_ms, ..)| *at_ms);
     }
-    signs
+    evidence
 }
 
 /// Whether a round with this node could fail at this time because of an outage. `outages` is sorted by node and time.
@@ -193,21 +193,22 @@ fn is_in_outage(outages: &[Outage], node: usize, at_ms: i64) -> bool {
     let begun = outages.partition_point(|outage| (outage.node, outage.from_ms) <= (node, at_ms + 1000));
     outages[..begun].last().is_some_and(|outage| {
         let lasts = outage.to_ms.is_none_or(|to_ms| at_ms <= to_ms + TIMEOUT_MS);
-        outage.node == node && outage.cause != Cause::Unrecorded && lasts
+        outage.node == node && outage.cause != OutageCause::Unrecorded && lasts
     })
 }
 
-fn episodes(signs: &[(i64, usize, LinkEvidence)]) -> Vec<(Episode, End)> {
-    let (mut found, mut open, mut healed_ms) = (Vec::new(), None::<Episode>, None);
+fn find_episodes(evidence: &[(i64, usize, LinkEvidence)]) -> Vec<(FailureEpisode, CutEnd)> {
+    let (mut found, mut open, mut healed_ms) = (Vec::new(), None::<FailureEpisode>, None);
     let mut contact_ms = 0;
-    for &(at_ms, side, sign) in signs {
+    for &(at_ms, side, sign) in evidence {
         if !matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) {
             contact_ms = at_ms;
         }
-        let is_over = |episode: &mut Episode| !episode.is_missed() && at_ms - episode.last_failure_ms > RETRY_MS;
-        found.extend(open.take_if(is_over).map(|episode| (episode, End::Unknown)));
+        let is_over =
+            |episode: &mut FailureEpisode| !episode.is_missed() && at_ms - episode.last_failure_ms > RETRY_MS;
+        found.extend(open.take_if(is_over).map(|episode| (episode, CutEnd::Unknown)));
         if sign == LinkEvidence::Failed && healed_ms.is_none_or(|healed_ms| at_ms > healed_ms + TIMEOUT_MS) {
-            open.get_or_insert(Episode {
+            open.get_or_insert(FailureEpisode {
                 from_ms: at_ms,
                 contact_ms,
                 last_failure_ms: at_ms,
@@ -231,27 +232,27 @@ fn episodes(signs: &[(i64, usize, LinkEvidence)]) -> Vec<(Episode, End)> {
             LinkEvidence::Heard if !own.has_lost => {
                 (own.has_heard, own.has_recovered) = (true, true);
                 // Both directions work, so a later failure is a separate event.
-                let is_over = |episode: &mut Episode| episode.sides.iter().all(|side| side.has_recovered);
-                found.extend(open.take_if(is_over).map(|episode| (episode, End::Unknown)));
+                let is_over = |episode: &mut FailureEpisode| episode.sides.iter().all(|side| side.has_recovered);
+                found.extend(open.take_if(is_over).map(|episode| (episode, CutEnd::Unknown)));
             }
             LinkEvidence::Heard | LinkEvidence::Back => {
                 healed_ms = Some(at_ms);
-                found.extend(open.take().map(|episode| (episode, End::Contact(at_ms))));
+                found.extend(open.take().map(|episode| (episode, CutEnd::Contact(at_ms))));
             }
         }
     }
-    let end = if open.as_ref().is_some_and(Episode::is_missed) { End::Never } else { End::Unknown };
+    let end = if open.as_ref().is_some_and(FailureEpisode::is_missed) { CutEnd::Never } else { CutEnd::Unknown };
     found.extend(open.map(|episode| (episode, end)));
     found
 }
 
-impl Episode {
+impl FailureEpisode {
     fn is_missed(&self) -> bool {
         self.sides.iter().any(|side| side.still_misses)
     }
 
     /// The links that were down: both directions, unless one end is known to have received the other's messages.
-    fn links(&self, pair: [usize; 2], is_recorded: bool) -> BTreeSet<(usize, usize)> {
+    fn failed_links(&self, pair: [usize; 2], is_recorded: bool) -> BTreeSet<(usize, usize)> {
         let length_ms = self.last_failure_ms - self.from_ms;
         let receives = |side: usize| {
             let (own, other) = (self.sides[side], self.sides[1 - side]);

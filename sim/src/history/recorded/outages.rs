@@ -5,7 +5,7 @@ use symbolon_core::replica::recording::RecordedEvent;
 use symbolon_core::state::RecoveryMark;
 
 use super::clocks::{BEAT_MS, LATE_MS};
-use super::incident::{Event, Incident};
+use super::incident::{Incident, IncidentEvent};
 
 /// A running peer fails to reach a dead node within this many of its own beats, with the default heartbeat.
 const NOTICED_BEATS: usize = 6;
@@ -13,7 +13,7 @@ const NOTICED_BEATS: usize = 6;
 const MARGIN_MS: i64 = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum OutageCause {
     Crash,
     Stop,
     Pause,
@@ -33,7 +33,7 @@ pub(super) enum Cause {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Outage {
     pub node: usize,
-    pub cause: Cause,
+    pub cause: OutageCause,
     /// The last time at which the node is known to have run.
     pub from_ms: i64,
     /// `None` if the outage lasts beyond the end of the recordings.
@@ -54,12 +54,12 @@ pub(super) fn infer(incident: &Incident<'_>) -> Vec<Outage> {
 }
 
 fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
-    let (events, witnesses) = (&incident.events[node], PeerEvidence::of(incident, node));
+    let (events, witnesses) = (&incident.events[node], PeerEvidence::for_node(incident, node));
     let (Some(first), Some(last)) = (events.first(), events.last()) else { return Vec::new() };
     let mut found = Vec::new();
     let mut add = |cause, from_ms, to_ms| found.push(Outage { node, cause, from_ms, to_ms });
     if let Some(from_ms) = witnesses.failing_since(first.at_ms).filter(|_| first.line.is_start()) {
-        add(Cause::Crash, from_ms, Some(first.at_ms));
+        add(OutageCause::Crash, from_ms, Some(first.at_ms));
     }
     // The time at which the store failed, and whether the node found its database damaged.
     let (mut failed_ms, mut is_unsound, mut digest) = (None, false, None);
@@ -67,14 +67,14 @@ fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
         let before = &events[at.saturating_sub(1)];
         if event.line.is_start() && at > 0 {
             let (cause, from_ms) = match failed_ms.take() {
-                Some(failed_ms) => (Cause::DiskFailure, failed_ms),
-                None if before.line.what == RecordedEvent::Stopped => (Cause::Stop, before.at_ms),
-                None => (Cause::Crash, witnesses.last_alive(before.at_ms, event.at_ms)),
+                Some(failed_ms) => (OutageCause::DiskFailure, failed_ms),
+                None if before.line.what == RecordedEvent::Stopped => (OutageCause::Stop, before.at_ms),
+                None => (OutageCause::Crash, witnesses.last_alive(before.at_ms, event.at_ms)),
             };
-            let lost = std::mem::take(&mut is_unsound).then_some(Cause::LostDatabase);
+            let lost = std::mem::take(&mut is_unsound).then_some(OutageCause::LostDatabase);
             add(lost.or(replaced_database(events, at, digest)).unwrap_or(cause), from_ms, Some(event.at_ms));
         } else if let Some(from_ms) = pause_before(before, event, &witnesses).filter(|_| failed_ms.is_none()) {
-            add(Cause::Pause, from_ms, Some(event.at_ms));
+            add(OutageCause::Pause, from_ms, Some(event.at_ms));
         }
         match &event.line.what {
             RecordedEvent::Fact(Fact::StoreFailed { .. }) => failed_ms = failed_ms.or(Some(event.at_ms)),
@@ -87,19 +87,19 @@ fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
     let is_missed = witnesses.failed_ms.last().is_some_and(|failed_ms| *failed_ms > last.at_ms);
     let silent_ms = incident.end_ms - last.at_ms;
     match failed_ms {
-        Some(failed_ms) => add(Cause::DiskFailure, failed_ms, None),
-        None if last.line.what == RecordedEvent::Stopped => add(Cause::Stop, last.at_ms, None),
+        Some(failed_ms) => add(OutageCause::DiskFailure, failed_ms, None),
+        None if last.line.what == RecordedEvent::Stopped => add(OutageCause::Stop, last.at_ms, None),
         None if is_missed && silent_ms > BEAT_MS + LATE_MS => {
-            add(Cause::Crash, witnesses.last_alive(last.at_ms, incident.end_ms), None);
+            add(OutageCause::Crash, witnesses.last_alive(last.at_ms, incident.end_ms), None);
         }
-        None if silent_ms > 2 * BEAT_MS + LATE_MS => add(Cause::Unrecorded, last.at_ms, None),
+        None if silent_ms > 2 * BEAT_MS + LATE_MS => add(OutageCause::Unrecorded, last.at_ms, None),
         None => {}
     }
     found
 }
 
 /// The start of the pause between two lines of one process, if there was one.
-fn pause_before(before: &Event<'_>, event: &Event<'_>, witnesses: &PeerEvidence) -> Option<i64> {
+fn pause_before(before: &IncidentEvent<'_>, event: &IncidentEvent<'_>, witnesses: &PeerEvidence) -> Option<i64> {
     if let Some(paused_ms) = event.line.paused_ms() {
         return Some((event.at_ms - paused_ms).max(before.at_ms));
     }
@@ -112,34 +112,34 @@ fn pause_before(before: &Event<'_>, event: &Event<'_>, witnesses: &PeerEvidence)
 }
 
 /// How the database was replaced before the start at `events[start]`. `former` is its digest before the outage.
-fn replaced_database(events: &[Event<'_>], start: usize, former: Option<&str>) -> Option<Cause> {
+fn replaced_database(events: &[IncidentEvent<'_>], start: usize, former: Option<&str>) -> Option<OutageCause> {
     let RecordedEvent::Recording(head) = &events[start].line.what else { return None };
     let is_changed = former != Some(&*head.digest);
     let process = events[start + 1..].iter().take_while(|event| !event.line.is_start());
     process.into_iter().find_map(|event| match event.line.fact()? {
         Fact::Booted { cells: 0, .. } | Fact::Unconfirmed { cause: RecoveryMark::Lost, .. } if is_changed => {
-            Some(Cause::LostDatabase)
+            Some(OutageCause::LostDatabase)
         }
         Fact::PutBack { made, .. } => {
             let made_ms = i64::try_from(made.0).unwrap_or(i64::MAX).saturating_sub(event.offset_ms);
-            Some(Cause::Restore { made_ms, is_marked: true })
+            Some(OutageCause::Restore { made_ms, is_marked: true })
         }
         Fact::Restored { .. } if is_changed => {
-            let had_digest = |earlier: &&Event<'_>| match &earlier.line.what {
+            let had_digest = |earlier: &&IncidentEvent<'_>| match &earlier.line.what {
                 RecordedEvent::Digest(digest) => *digest == head.digest,
                 RecordedEvent::Recording(earlier) => earlier.digest == head.digest,
                 _ => false,
             };
             // A change is recorded at the same time as its digest, and its step needs a moment to complete.
             let made_ms = events[..start].iter().rfind(had_digest).map_or(0, |earlier| earlier.at_ms + 100);
-            Some(Cause::Restore { made_ms, is_marked: false })
+            Some(OutageCause::Restore { made_ms, is_marked: false })
         }
         _ => None,
     })
 }
 
 impl PeerEvidence {
-    fn of(incident: &Incident<'_>, node: usize) -> PeerEvidence {
+    fn for_node(incident: &Incident<'_>, node: usize) -> PeerEvidence {
         let (mut heard_ms, mut failed_ms) = (Vec::new(), Vec::new());
         let is_node = |id| incident.index_of(id) == Some(node);
         for (at_ms, _, fact) in incident.facts_without_join_failures() {
@@ -151,7 +151,7 @@ impl PeerEvidence {
         }
         heard_ms.sort_unstable();
         failed_ms.sort_unstable();
-        let beats = |events: &Vec<Event<'_>>| {
+        let beats = |events: &Vec<IncidentEvent<'_>>| {
             events
                 .iter()
                 .filter(|event| matches!(event.line.what, RecordedEvent::Clocks(_)))

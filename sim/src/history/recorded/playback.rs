@@ -6,16 +6,16 @@ use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::RecordedEvent;
 use symbolon_engine::report::describe;
 
-use super::incident::{Event, Incident, Window};
-use super::outages::{Cause, Outage};
+use super::incident::{Incident, IncidentEvent, Window};
+use super::outages::{Outage, OutageCause};
 use crate::history::{History, HistoryEvent, MAX_ENTRIES, Recorder, Severity};
 
 const DAY_MS: i64 = 86_400_000;
 
 /// A recorded line or an inferred event. Nodes and cuts are indices.
 #[derive(Clone, Copy)]
-enum Moment<'a> {
-    Line(usize, &'a Event<'a>),
+enum PlaybackEvent<'a> {
+    Line(usize, &'a IncidentEvent<'a>),
     /// The recording of a node breaks off without a `stopped` line.
     BreakOff(usize),
     Paused(usize),
@@ -26,7 +26,7 @@ enum Moment<'a> {
 
 impl Incident<'_> {
     /// One line of text for each node but the first, which states how far its clock was from the first node's.
-    pub fn clocks(&self) -> Vec<String> {
+    pub fn describe_clock_offsets(&self) -> Vec<String> {
         let has_measured = |node: usize, peer: usize| {
             let is_peer = |id| self.index_of(id) == Some(peer);
             let measures = |what: &RecordedEvent| matches!(what, RecordedEvent::Clocks(clocks) if clocks.keys().copied().any(is_peer));
@@ -48,8 +48,8 @@ impl Incident<'_> {
 
     /// The history of a window. Nodes without a recording are always shown as down.
     pub fn history(&self, window: Window) -> History {
-        let (from_ms, to_ms) = self.bounds(window).unwrap_or((self.end_ms, self.end_ms));
-        let mut moments = self.moments();
+        let (from_ms, to_ms) = self.window_bounds(window).unwrap_or((self.end_ms, self.end_ms));
+        let mut moments = self.playback_events();
         moments.retain(|(at_ms, _)| *at_ms <= to_ms);
         let wanted = moments.partition_point(|(at_ms, _)| *at_ms < from_ms);
         // Each moment makes at most three history entries.
@@ -63,17 +63,17 @@ impl Incident<'_> {
         let mut lasting = BTreeMap::new();
         for (_, moment) in &moments[..first] {
             match *moment {
-                Moment::Line(node, event) => player.recorder.set_digest(node, digest(&event.line.what)),
-                Moment::BreakOff(node) => player.recorder.set_digest(node, Some(None)),
-                Moment::Paused(node) => drop(lasting.insert((false, node), *moment)),
-                Moment::Resumed(node) => drop(lasting.remove(&(false, node))),
-                Moment::Cut(cut) => drop(lasting.insert((true, cut), *moment)),
-                Moment::Healed(cut) => drop(lasting.remove(&(true, cut))),
+                PlaybackEvent::Line(node, event) => player.recorder.set_digest(node, state_digest(&event.line.what)),
+                PlaybackEvent::BreakOff(node) => player.recorder.set_digest(node, Some(None)),
+                PlaybackEvent::Paused(node) => drop(lasting.insert((false, node), *moment)),
+                PlaybackEvent::Resumed(node) => drop(lasting.remove(&(false, node))),
+                PlaybackEvent::Cut(cut) => drop(lasting.insert((true, cut), *moment)),
+                PlaybackEvent::Healed(cut) => drop(lasting.remove(&(true, cut))),
             }
         }
         for (at_ms, moment) in lasting.into_values().map(|moment| (since_ms, moment)).chain(moments.split_off(first))
         {
-            player.recorder.at(at_ms.abs_diff(since_ms));
+            player.recorder.set_time(at_ms.abs_diff(since_ms));
             player.begin_day(at_ms);
             player.play(moment);
         }
@@ -81,26 +81,26 @@ impl Incident<'_> {
     }
 
     /// The lines of all nodes and the inferred events, in time order.
-    fn moments(&self) -> Vec<(i64, Moment<'_>)> {
+    fn playback_events(&self) -> Vec<(i64, PlaybackEvent<'_>)> {
         // At equal times, a node resumes before it writes a line, and writes its line before it fails.
         let (mut early, mut lines, mut late) = (Vec::new(), Vec::new(), Vec::new());
         for (node, events) in self.events.iter().enumerate() {
-            lines.extend(events.iter().map(|event| (event.at_ms, Moment::Line(node, event))));
+            lines.extend(events.iter().map(|event| (event.at_ms, PlaybackEvent::Line(node, event))));
         }
         for &Outage { node, cause, from_ms, to_ms } in &self.outages {
             match cause {
-                Cause::Pause if to_ms > Some(from_ms) => {
-                    late.push((from_ms, Moment::Paused(node)));
-                    early.extend(to_ms.map(|to_ms| (to_ms, Moment::Resumed(node))));
+                OutageCause::Pause if to_ms > Some(from_ms) => {
+                    late.push((from_ms, PlaybackEvent::Paused(node)));
+                    early.extend(to_ms.map(|to_ms| (to_ms, PlaybackEvent::Resumed(node))));
                 }
-                Cause::Pause | Cause::Stop | Cause::DiskFailure => {}
-                _ if to_ms == Some(from_ms) => early.push((from_ms, Moment::BreakOff(node))),
-                _ => late.push((from_ms, Moment::BreakOff(node))),
+                OutageCause::Pause | OutageCause::Stop | OutageCause::DiskFailure => {}
+                _ if to_ms == Some(from_ms) => early.push((from_ms, PlaybackEvent::BreakOff(node))),
+                _ => late.push((from_ms, PlaybackEvent::BreakOff(node))),
             }
         }
         for (place, cut) in self.links.cuts.iter().enumerate() {
-            late.push((cut.start_ms(), Moment::Cut(place)));
-            late.extend(cut.to_ms().map(|to_ms| (to_ms, Moment::Healed(place))));
+            late.push((cut.start_ms(), PlaybackEvent::Cut(place)));
+            late.extend(cut.to_ms().map(|to_ms| (to_ms, PlaybackEvent::Healed(place))));
         }
         let mut all: Vec<_> = [early, lines, late].into_iter().flatten().collect();
         all.sort_by_key(|(at_ms, _)| *at_ms);
@@ -109,7 +109,7 @@ impl Incident<'_> {
 }
 
 /// The digest of a node's state after a recorded line, or `Some(None)` if the node is down. Most lines have no digest.
-fn digest(what: &RecordedEvent) -> Option<Option<&str>> {
+fn state_digest(what: &RecordedEvent) -> Option<Option<&str>> {
     match what {
         RecordedEvent::Recording(head) => Some(Some(&head.digest)),
         RecordedEvent::Digest(digest) => Some(Some(digest)),
@@ -119,7 +119,7 @@ fn digest(what: &RecordedEvent) -> Option<Option<&str>> {
 }
 
 /// The title of a change whose recorded name does not explain it.
-fn title(fact: &Fact) -> Option<&'static str> {
+fn change_title(fact: &Fact) -> Option<&'static str> {
     let Fact::Changed { request, .. } = fact else { return None };
     Some(match *request {
         // Release 12eaf8d does not record the collection.
@@ -136,7 +136,7 @@ fn title(fact: &Fact) -> Option<&'static str> {
     })
 }
 
-/// Turns moments into history entries.
+/// Converts playback events into history entries.
 struct Player<'a> {
     incident: &'a Incident<'a>,
     recorder: Recorder,
@@ -150,56 +150,61 @@ struct Player<'a> {
 impl Player<'_> {
     fn begin_day(&mut self, at_ms: i64) {
         if self.day.replace(at_ms / DAY_MS) != self.day {
-            let title = super::utc(at_ms).split(' ').next().unwrap_or_default().to_owned();
-            self.recorder.entry(None, HistoryEvent::Scene { title });
+            let title = super::format_utc(at_ms).split(' ').next().unwrap_or_default().to_owned();
+            self.recorder.add_entry(None, HistoryEvent::Scene { title });
         }
     }
 
-    fn play(&mut self, moment: Moment<'_>) {
+    fn play(&mut self, moment: PlaybackEvent<'_>) {
         match moment {
-            Moment::Line(node, event) => self.line(node, event),
-            Moment::BreakOff(node) if self.recorder.is_up(node) => {
+            PlaybackEvent::Line(node, event) => self.play_line(node, event),
+            PlaybackEvent::BreakOff(node) if self.recorder.is_up(node) => {
                 self.recorder.set_digest(node, Some(None));
                 let what = "recording ends unexpectedly".into();
-                self.recorder.entry(Some(node), HistoryEvent::Noted { what, weight: Severity::Alarm });
+                self.recorder.add_entry(Some(node), HistoryEvent::Noted { what, weight: Severity::Alarm });
             }
-            Moment::BreakOff(_) => {}
-            Moment::Paused(node) => self.recorder.entry(Some(node), HistoryEvent::Paused),
-            Moment::Resumed(node) => self.recorder.entry(Some(node), HistoryEvent::Resumed),
-            Moment::Cut(cut) => {
+            PlaybackEvent::BreakOff(_) => {}
+            PlaybackEvent::Paused(node) => self.recorder.add_entry(Some(node), HistoryEvent::Paused),
+            PlaybackEvent::Resumed(node) => self.recorder.add_entry(Some(node), HistoryEvent::Resumed),
+            PlaybackEvent::Cut(cut) => {
                 let links = self.incident.links.cuts[cut].links.iter().copied().collect();
-                self.cuts.insert(cut, self.recorder.cut(None, links));
+                self.cuts.insert(cut, self.recorder.record_cut(None, links));
             }
-            Moment::Healed(cut) => self.recorder.healed(self.cuts.remove(&cut)),
+            PlaybackEvent::Healed(cut) => self.recorder.record_heal(self.cuts.remove(&cut)),
         }
     }
 
-    fn line(&mut self, node: usize, event: &Event<'_>) {
+    fn play_line(&mut self, node: usize, event: &IncidentEvent<'_>) {
         let what = &event.line.what;
         if *what == RecordedEvent::Stopped {
-            return self.recorder.down(node);
+            return self.recorder.record_stop(node);
         }
-        self.recorder.set_digest(node, digest(what));
+        self.recorder.set_digest(node, state_digest(what));
         match what {
             RecordedEvent::Recording(head) if !head.goes_on => {
                 let ended = |outage: &&Outage| outage.node == node && outage.to_ms == Some(event.at_ms);
                 let cause = self.incident.outages.iter().find(ended).map(|outage| outage.cause);
-                let kept = !matches!(cause, Some(Cause::LostDatabase | Cause::Restore { .. }));
-                self.recorder.entry(Some(node), HistoryEvent::Up { kept });
+                let kept = !matches!(cause, Some(OutageCause::LostDatabase | OutageCause::Restore { .. }));
+                self.recorder.add_entry(Some(node), HistoryEvent::Up { kept });
             }
             RecordedEvent::Fact(Fact::PeerLost { name, reason, silent_ms, .. }) => {
                 let why = reason.map_or(String::new(), |reason| format!(" (rejected: {})", reason.name()));
-                self.note(node, format!("{name} is unreachable{why}; no message for {}", describe::span(*silent_ms)));
+                self.add_note(
+                    node,
+                    format!("{name} is unreachable{why}; no message for {}", describe::span(*silent_ms)),
+                );
             }
             RecordedEvent::Fact(Fact::PeerBack { name, away_ms, .. }) => {
-                self.note(node, format!("{name} is reachable again after {}", describe::span(*away_ms)));
+                self.add_note(node, format!("{name} is reachable again after {}", describe::span(*away_ms)));
             }
-            RecordedEvent::Fact(fact) => match title(fact) {
+            RecordedEvent::Fact(fact) => match change_title(fact) {
                 Some(what) => {
-                    self.recorder
-                        .entry(Some(node), HistoryEvent::Changed { what: what.into(), step: None, routine: false });
+                    self.recorder.add_entry(
+                        Some(node),
+                        HistoryEvent::Changed { what: what.into(), step: None, routine: false },
+                    );
                 }
-                None => self.recorder.fact(node, fact),
+                None => self.recorder.record_log_event(node, fact),
             },
             RecordedEvent::Recording(_)
             | RecordedEvent::Digest(_)
@@ -207,11 +212,11 @@ impl Player<'_> {
             | RecordedEvent::Stopped => {}
         }
         if std::mem::replace(&mut self.clocks[node], event.offset_ms) != event.offset_ms {
-            self.recorder.clock(node, event.offset_ms, true);
+            self.recorder.record_clock(node, event.offset_ms, true);
         }
     }
 
-    fn note(&mut self, node: usize, what: String) {
-        self.recorder.entry(Some(node), HistoryEvent::Noted { what, weight: Severity::News });
+    fn add_note(&mut self, node: usize, what: String) {
+        self.recorder.add_entry(Some(node), HistoryEvent::Noted { what, weight: Severity::News });
     }
 }

@@ -7,15 +7,15 @@ use symbolon_core::replica::Fact;
 use symbolon_engine::report::describe;
 
 use super::changes::recipe_for;
+use super::format_utc;
 use super::incident::{Incident, Window};
-use super::outages::{Cause, Outage};
+use super::outages::{Outage, OutageCause};
 use super::schedule::Schedule;
-use super::utc;
 use crate::plan::{ClockShift, Span};
 
 /// The most fault steps in a scenario; the latest are kept.
 const MAX_FAULTS: usize = 500;
-/// The most changes in a scenario; those nearest to a fault or to the end are kept.
+/// The maximum number of changes in a scenario; those nearest to a fault or to the end are kept.
 const MAX_CHANGES: usize = 500;
 /// The time at which the simulated cluster has formed, and the setup begins.
 const SETUP_MS: i64 = 2_000;
@@ -44,7 +44,7 @@ pub struct Scenario {
 
 /// A step with recorded times.
 #[derive(Clone, Default)]
-struct Step {
+struct RecordedStep {
     at_ms: i64,
     /// Moves the step after idle time has been shortened, to order it relative to another step.
     nudge_ms: i64,
@@ -59,7 +59,7 @@ struct Converter<'a> {
     incident: &'a Incident<'a>,
     from_ms: i64,
     to_ms: i64,
-    steps: Vec<Step>,
+    steps: Vec<RecordedStep>,
     setup: Vec<String>,
     /// The permanent clock offset of each node that has one.
     offsets: BTreeMap<usize, i64>,
@@ -75,21 +75,21 @@ fn list(nodes: &[usize]) -> String {
 }
 
 fn span(ms: i64) -> Span {
-    Span::of_ms(ms.unsigned_abs())
+    Span::from_ms(ms.unsigned_abs())
 }
 
 impl Incident<'_> {
     /// Converts a window into a scenario. Idle periods are shortened to `max_idle_ms`, or to a default.
-    pub fn scenario(&self, window: Window, max_idle_ms: Option<u64>) -> Scenario {
-        let (from_ms, to_ms) = self.bounds(window).unwrap_or((self.end_ms, self.end_ms));
+    pub fn to_scenario(&self, window: Window, max_idle_ms: Option<u64>) -> Scenario {
+        let (from_ms, to_ms) = self.window_bounds(window).unwrap_or((self.end_ms, self.end_ms));
         let (steps, setup, offsets, notes) = Default::default();
         let mut converter = Converter { incident: self, from_ms, to_ms, steps, setup, offsets, notes };
-        converter.coverage();
-        self.outages.iter().for_each(|outage| converter.outage(outage));
-        converter.cuts();
-        (0..self.events.len()).for_each(|node| converter.clock(node));
+        converter.report_recording_gaps();
+        self.outages.iter().for_each(|outage| converter.add_outage(outage));
+        converter.add_link_cuts();
+        (0..self.events.len()).for_each(|node| converter.add_clock_steps(node));
         converter.limit_faults();
-        converter.changes();
+        converter.add_changes();
         converter.other_facts();
         let text = converter.write(max_idle_ms);
         let names = self.nodes.iter().enumerate().map(|(node, (real, _))| (name(node), real.clone())).collect();
@@ -103,19 +103,19 @@ impl Converter<'_> {
     }
 
     /// A fault step for the part of a period that is inside the window, if there is such a part.
-    fn clipped(&self, from_ms: i64, to_ms: Option<i64>, what: &str) -> Option<Step> {
+    fn clipped_fault_step(&self, from_ms: i64, to_ms: Option<i64>, what: &str) -> Option<RecordedStep> {
         if from_ms > self.to_ms || to_ms.is_some_and(|to_ms| to_ms < self.from_ms) {
             return None;
         }
         let length =
             to_ms.map_or("until the end of the recordings".into(), |to_ms| describe::span(to_ms.abs_diff(from_ms)));
         let (comment, to_ms) =
-            (format!("{}: {what}, {length}", utc(from_ms)), to_ms.filter(|to_ms| *to_ms <= self.to_ms));
-        Some(Step { at_ms: from_ms.max(self.from_ms), to_ms, comment, ..Step::default() })
+            (format!("{}: {what}, {length}", format_utc(from_ms)), to_ms.filter(|to_ms| *to_ms <= self.to_ms));
+        Some(RecordedStep { at_ms: from_ms.max(self.from_ms), to_ms, comment, ..RecordedStep::default() })
     }
 
     /// Notes the nodes and periods about which the recordings contain nothing.
-    fn coverage(&mut self) {
+    fn report_recording_gaps(&mut self) {
         for node in 0..self.incident.nodes.len() {
             let name = name(node);
             match self.incident.events.get(node).and_then(|events| events.first()) {
@@ -123,7 +123,7 @@ impl Converter<'_> {
                     "{name} has no recording: its changes are unknown, and its outages appear as partitions"
                 )),
                 Some(first) if first.at_ms - self.from_ms > MAX_LATE_START_MS => {
-                    self.notes.push(format!("{name} has no recording before {}", utc(first.at_ms)));
+                    self.notes.push(format!("{name} has no recording before {}", format_utc(first.at_ms)));
                 }
                 Some(_) => {}
             }
@@ -134,61 +134,73 @@ impl Converter<'_> {
         }
     }
 
-    fn outage(&mut self, outage: &Outage) {
+    fn add_outage(&mut self, outage: &Outage) {
         let backup = format!("backup-{}", self.steps.len() + 1);
         let (what, action) = match outage.cause {
-            Cause::Crash if !self.incident.has_begun(outage.node, outage.from_ms) => {
+            OutageCause::Crash if !self.incident.has_begun(outage.node, outage.from_ms) => {
                 ("outage of unknown cause before the node's recording begins", "kill = true".into())
             }
-            Cause::Crash => ("crash", "kill = true".into()),
-            Cause::Stop => ("shutdown", "stop = true".into()),
-            Cause::Pause => ("pause", "pause = true".into()),
-            Cause::DiskFailure => ("disk failure", "fail-disk = true".into()),
-            Cause::LostDatabase => ("lost database", "lose-disk = true".into()),
-            Cause::Restore { is_marked: true, .. } => ("restore from a backup", format!("restore = \"{backup}\"")),
-            Cause::Restore { .. } => ("database replaced by a copy", format!("restore-backup = \"{backup}\"")),
-            Cause::Unrecorded => {
-                let (name, time) = (name(outage.node), utc(outage.from_ms));
+            OutageCause::Crash => ("crash", "kill = true".into()),
+            OutageCause::Stop => ("shutdown", "stop = true".into()),
+            OutageCause::Pause => ("pause", "pause = true".into()),
+            OutageCause::DiskFailure => ("disk failure", "fail-disk = true".into()),
+            OutageCause::LostDatabase => ("lost database", "lose-disk = true".into()),
+            OutageCause::Restore { is_marked: true, .. } => {
+                ("restore from a backup", format!("restore = \"{backup}\""))
+            }
+            OutageCause::Restore { .. } => ("database replaced by a copy", format!("restore-backup = \"{backup}\"")),
+            OutageCause::Unrecorded => {
+                let (name, time) = (name(outage.node), format_utc(outage.from_ms));
                 let note =
                     format!("{name} has no recording after {time}; no peer failed to reach it, so it stays up");
                 return self.notes.extend((outage.from_ms < self.to_ms).then_some(note));
             }
         };
-        let Some(step) = self.clipped(outage.from_ms, outage.to_ms, what) else { return };
+        let Some(step) = self.clipped_fault_step(outage.from_ms, outage.to_ms, what) else { return };
         // The final heal does not restart a node whose store has failed, so the step itself has to.
-        let to_ms = step.to_ms.or((outage.cause == Cause::DiskFailure).then_some(self.to_ms));
-        let step = Step { on: vec![outage.node], action, to_ms, ..step };
-        let helper = Step { on: vec![outage.node], at_ms: step.at_ms, ..Step::default() };
+        let to_ms = step.to_ms.or((outage.cause == OutageCause::DiskFailure).then_some(self.to_ms));
+        let step = RecordedStep { on: vec![outage.node], action, to_ms, ..step };
+        let helper = RecordedStep { on: vec![outage.node], at_ms: step.at_ms, ..RecordedStep::default() };
         match outage.cause {
-            Cause::Restore { made_ms, .. } => {
+            OutageCause::Restore { made_ms, .. } => {
                 if made_ms < self.from_ms {
                     self.notes.push(format!("{backup} predates the converted period, so it is created at the start"));
                 }
                 let at_ms = made_ms.clamp(self.from_ms, step.at_ms);
-                self.steps.push(Step { at_ms, nudge_ms: -1, action: format!("backup = \"{backup}\""), ..helper });
+                self.steps.push(RecordedStep {
+                    at_ms,
+                    nudge_ms: -1,
+                    action: format!("backup = \"{backup}\""),
+                    ..helper
+                });
             }
-            Cause::DiskFailure => {
+            OutageCause::DiskFailure => {
                 let action = format!("define-scope = \"unwritten-{}\"", self.steps.len() + 1);
-                self.steps.push(Step { nudge_ms: 1, action, comment: "The write that fails.".into(), ..helper });
+                self.steps.push(RecordedStep {
+                    nudge_ms: 1,
+                    action,
+                    comment: "The write that fails.".into(),
+                    ..helper
+                });
             }
             _ => {}
         }
         self.steps.push(step);
     }
 
-    fn cuts(&mut self) {
+    fn add_link_cuts(&mut self) {
         let count = self.incident.nodes.len();
         for cut in &self.incident.links.cuts {
-            let Some(step) = self.clipped(cut.start_ms(), cut.to_ms(), "network fault") else { continue };
-            if let Some(groups) = cut.groups(count) {
+            let Some(step) = self.clipped_fault_step(cut.start_ms(), cut.to_ms(), "network fault") else { continue };
+            if let Some(groups) = cut.partition_groups(count) {
                 let groups: Vec<String> = groups.iter().map(|group| list(group)).collect();
-                self.steps.push(Step { action: format!("partition = [{}]", groups.join(", ")), ..step });
+                self.steps.push(RecordedStep { action: format!("partition = [{}]", groups.join(", ")), ..step });
                 continue;
             }
             for to in 0..count {
                 let on: Vec<usize> = (0..count).filter(|from| cut.links.contains(&(*from, to))).collect();
                 if !on.is_empty() {
-                    self.steps.push(Step { on, action: format!("cut = \"{}\"", name(to)), ..step.clone() });
+                    self.steps.push(RecordedStep { on, action: format!("cut = \"{}\"", name(to)), ..step.clone() });
                 }
             }
         }
@@ -199,7 +211,7 @@ impl Converter<'_> {
     }
 
     /// Adds the node's initial clock offset, and a step for each change of the offset.
-    fn clock(&mut self, node: usize) {
+    fn add_clock_steps(&mut self, node: usize) {
         let events = &self.incident.events[node];
         let first = events.partition_point(|event| event.at_ms <= self.from_ms).saturating_sub(1);
         let initial_ms = events.get(first).map_or(0, |event| event.offset_ms);
@@ -214,9 +226,9 @@ impl Converter<'_> {
             if (by_ms - stepped_ms).abs() > (stepped_ms.abs() / 10).min(MAX_DRIFT_STEP_MS) {
                 stepped_ms = by_ms;
                 let at_ms = event.at_ms.max(self.from_ms);
-                let comment = format!("{}: the clock's offset is {:+} ms", utc(at_ms), event.offset_ms);
+                let comment = format!("{}: the clock's offset is {:+} ms", format_utc(at_ms), event.offset_ms);
                 let action = format!("step-clock = \"{}\"", ClockShift(by_ms));
-                self.steps.push(Step { at_ms, nudge_ms: 1, to_ms: None, on: vec![node], action, comment });
+                self.steps.push(RecordedStep { at_ms, nudge_ms: 1, to_ms: None, on: vec![node], action, comment });
             }
         }
         if is_limited {
@@ -228,7 +240,7 @@ impl Converter<'_> {
         self.steps.sort_by_key(|step| (step.at_ms, step.nudge_ms));
         let excess = self.steps.len().saturating_sub(MAX_FAULTS);
         if excess > 0 {
-            let time = utc(self.steps[excess].at_ms);
+            let time = format_utc(self.steps[excess].at_ms);
             self.notes.push(format!(
                 "not converted: fault steps before {time} ({excess}); the limit is {MAX_FAULTS}, so select a shorter \
                  period with --from, --to or --last"
@@ -279,7 +291,7 @@ impl Converter<'_> {
         changes
     }
 
-    fn changes(&mut self) {
+    fn add_changes(&mut self) {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (number, (at_ms, node, request)) in self.select_changes().into_iter().enumerate() {
             let Some(recipe) = recipe_for(request) else { continue };
@@ -289,14 +301,14 @@ impl Converter<'_> {
                     self.setup.push(action);
                 }
             }
-            let step = Step { at_ms, on: vec![node], ..Step::default() };
+            let step = RecordedStep { at_ms, on: vec![node], ..RecordedStep::default() };
             for (back, action) in (1..).zip(recipe.before.iter().rev()) {
-                self.steps.push(Step { nudge_ms: -back * SPACING_MS, action: fill(action), ..step.clone() });
+                self.steps.push(RecordedStep { nudge_ms: -back * SPACING_MS, action: fill(action), ..step.clone() });
             }
             let count = counts.entry(request).or_default();
             let action = fill(recipe.actions[*count % recipe.actions.len()]);
             *count += 1;
-            self.steps.push(Step { action, comment: format!("{}: {request}", utc(at_ms)), ..step });
+            self.steps.push(RecordedStep { action, comment: format!("{}: {request}", format_utc(at_ms)), ..step });
         }
         let unnamed: usize = ["put", "remove"].iter().filter_map(|request| counts.get(request)).sum();
         if unnamed > 0 {
@@ -358,7 +370,7 @@ impl Converter<'_> {
     }
 
     fn header(&self, start_ms: i64, until_ms: i64) -> String {
-        let (from, to) = (utc(self.from_ms), utc(self.to_ms));
+        let (from, to) = (format_utc(self.from_ms), format_utc(self.to_ms));
         let mut text = format!(
             "# Written by `symbolon-sim recording`. All names are placeholders, and times in comments are UTC.\n\
              # The recorded period begins at {}. Recordings do not contain the nodes' settings, so add [gossip] and\n\

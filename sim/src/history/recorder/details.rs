@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::{Fact, Row};
 use symbolon_core::state::{Client, CollectionValue};
-use symbolon_engine::history::{Details, Moment, WriteOutcome};
+use symbolon_engine::history::{HistoryPosition, RunDetails, WriteOutcome};
 
 use super::Recorder;
 use crate::history::Index;
@@ -20,7 +20,7 @@ pub const MAX_TEXT_CHARS: usize = 320;
 /// The details so far, and the bookkeeping that is needed to continue them.
 #[derive(Default)]
 pub(super) struct Inspector {
-    details: Details,
+    details: RunDetails,
     /// The time of the latest detail.
     latest_ms: u64,
     pub nodes: Vec<InspectedNode>,
@@ -51,16 +51,16 @@ impl Recorder {
     }
 
     /// Ends the recording of details, and returns them. They are empty without [`Recorder::record_details`].
-    pub fn take_details(&mut self) -> Details {
+    pub fn take_details(&mut self) -> RunDetails {
         self.inspector.take().map(|inspector| inspector.details).unwrap_or_default()
     }
 
     /// The inspector with the present moment, if details are recorded.
-    fn inspecting(&mut self) -> Option<(&mut Inspector, Moment)> {
+    fn active_inspector(&mut self) -> Option<(&mut Inspector, HistoryPosition)> {
         let (inspector, now) = (self.inspector.as_mut()?, self.writer.moment());
         // Turmoil runs its hosts one after the other within a step of time, so their timestamps overlap.
         inspector.latest_ms = inspector.latest_ms.max(now.at_ms);
-        let now = Moment { at_ms: inspector.latest_ms, ..now };
+        let now = HistoryPosition { at_ms: inspector.latest_ms, ..now };
         Some((inspector, now))
     }
 
@@ -68,7 +68,7 @@ impl Recorder {
     pub(super) fn inspect_state(&mut self, node: usize) {
         let (Some(inspector), Some(view)) = (&self.inspector, &self.nodes[node].view) else { return };
         let fields = super::state::fields(self, inspector, node, view);
-        if let Some((inspector, now)) = self.inspecting() {
+        if let Some((inspector, now)) = self.active_inspector() {
             inspector.details.set_state(node, now, fields);
         }
     }
@@ -84,7 +84,7 @@ impl Recorder {
 
     pub(super) fn inspect_end(&mut self, node: usize) {
         self.end_pending_writes(node, WriteOutcome::Lost);
-        if let Some((inspector, now)) = self.inspecting() {
+        if let Some((inspector, now)) = self.active_inspector() {
             inspector.details.set_state(node, now, Vec::new());
         }
     }
@@ -108,18 +108,18 @@ impl Recorder {
                 }
             }
         }
-        let Some(write) = self.begin_write(node, rows, super::rows::describe) else { return };
-        let Some((inspector, now)) = self.inspecting() else { return };
+        let Some(write) = self.begin_write(node, rows, super::rows::describe_write) else { return };
+        let Some((inspector, now)) = self.active_inspector() else { return };
         match inspector.nodes[node].has_failed_write {
             true => inspector.details.end_write(write, now, WriteOutcome::Failed),
             false => inspector.nodes[node].pending.push_back(write),
         }
     }
 
-    fn begin_write(&mut self, node: usize, rows: &[Row], describe: super::rows::Describe) -> Option<Index> {
+    fn begin_write(&mut self, node: usize, rows: &[Row], describe: super::rows::DescribeRowsFn) -> Option<Index> {
         self.inspector.as_ref()?;
         let (what, about) = describe(self, node, rows);
-        let (inspector, now) = self.inspecting()?;
+        let (inspector, now) = self.active_inspector()?;
         let write = inspector.details.begin_write(node, now, what);
         inspector.details.writes.get_mut(write)?.about = about;
         Some(write)
@@ -127,7 +127,7 @@ impl Recorder {
 
     /// Records the outcome of a node's oldest pending write.
     pub fn write_ended(&mut self, node: usize, outcome: WriteOutcome) {
-        if let Some((inspector, now)) = self.inspecting()
+        if let Some((inspector, now)) = self.active_inspector()
             && let Some(write) = inspector.nodes[node].pending.pop_front()
         {
             inspector.details.end_write(write, now, outcome);
@@ -143,7 +143,7 @@ impl Recorder {
     }
 
     fn end_pending_writes(&mut self, node: usize, outcome: WriteOutcome) {
-        let Some((inspector, now)) = self.inspecting() else { return };
+        let Some((inspector, now)) = self.active_inspector() else { return };
         for write in inspector.nodes[node].pending.drain(..) {
             inspector.details.end_write(write, now, outcome);
         }
@@ -152,7 +152,7 @@ impl Recorder {
     /// Records that a crash left half of a stored row on the disk, as a torn write of that row.
     pub fn row_torn(&mut self, node: usize, row: &Row) {
         if let Some(write) = self.begin_write(node, std::slice::from_ref(row), super::rows::describe_stored)
-            && let Some((inspector, now)) = self.inspecting()
+            && let Some((inspector, now)) = self.active_inspector()
         {
             inspector.details.end_write(write, now, WriteOutcome::Torn);
         }
@@ -160,7 +160,7 @@ impl Recorder {
 
     /// Records that a client sends the call with this number to a node.
     pub fn operation_began(&mut self, number: u64, node: usize, input: impl FnOnce() -> Value) {
-        if let Some((inspector, now)) = self.inspecting() {
+        if let Some((inspector, now)) = self.active_inspector() {
             inspector.operations.insert(number, inspector.details.begin_operation(node, now, input()));
         }
     }
@@ -169,7 +169,7 @@ impl Recorder {
     pub fn operation_returned(&mut self, number: u64, output: impl FnOnce(&Recorder) -> Value) {
         let Some(operation) = self.forget_operation(number) else { return };
         let output = output(self);
-        if let Some((inspector, now)) = self.inspecting() {
+        if let Some((inspector, now)) = self.active_inspector() {
             inspector.details.end_operation(operation, now, output);
         }
     }

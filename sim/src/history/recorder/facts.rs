@@ -16,7 +16,7 @@ pub(super) const CELL_CHANNEL: u8 = 0;
 pub(super) const ENTRY_CHANNEL: u8 = 1;
 
 impl Recorder {
-    pub fn fact(&mut self, node: usize, fact: &Fact) {
+    pub fn record_log_event(&mut self, node: usize, fact: &Fact) {
         self.inspect_fact(node, fact);
         let plain = |what: String| HistoryEvent::Noted { what, weight: Severity::News };
         let routine = |what: String| HistoryEvent::Noted { what, weight: Severity::Routine };
@@ -41,7 +41,7 @@ impl Recorder {
                 let what = format!("receive {entries} {}", plural(*entries, "entry", "entries"));
                 return self.record_merge(node, *from, what, false, ENTRY_CHANNEL);
             }
-            Fact::Rejected { from, reason } => self.rejected(*from, *reason),
+            Fact::Rejected { from, reason } => self.rejection_event(*from, *reason),
             Fact::RoundFailed { with, reason } => {
                 HistoryEvent::RoundFailed { with: self.node_index(*with), reason: reason.map(Reject::name) }
             }
@@ -50,7 +50,7 @@ impl Recorder {
             Fact::KeyStage { kid, stage } => return self.key_stage(node, kid, stage),
             Fact::WrappingKey { id, how } => return self.wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
-            Fact::Diverged { with } => alarm(self.divergence(node, *with)),
+            Fact::Diverged { with } => alarm(self.describe_divergence(node, *with)),
             Fact::Restored { from, ops } => {
                 let from = self.writer.history.node(self.node_index(*from));
                 let changes = if *ops == 1 { "a change" } else { &format!("{ops} changes") };
@@ -80,10 +80,10 @@ impl Recorder {
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
             Fact::Unsound => alarm("the disk does not contain what was written to it".into()),
         };
-        self.entry(Some(node), kind);
+        self.add_entry(Some(node), kind);
     }
 
-    fn divergence(&self, node: usize, with: NodeId) -> String {
+    fn describe_divergence(&self, node: usize, with: NodeId) -> String {
         let view = |node: usize| self.nodes.get(node)?.view.as_deref();
         let cell =
             view(node).zip(view(self.node_index(with))).and_then(|(one, other)| names::differing_cell(one, other));
@@ -92,14 +92,14 @@ impl Recorder {
     }
 
     fn wrapping_key(&mut self, node: usize, id: &str, how: &str) {
-        let subject = self.names.of("wrapping key", id);
+        let subject = self.names.intern_id("wrapping key", id);
         let what = format!("{} is {how}", self.names.name(subject));
         // Every cluster exchanges keys as it forms. A fetch matters if a step set the key, or a fault may have delayed it.
         let history = &self.writer.history;
         let is_notable = history.items.iter().any(|item| item.step.is_some() && item.about == [subject])
             || history.entries.iter().any(|entry| matches!(entry.kind, HistoryEvent::Step { fault: true, .. }));
         let weight = if how == "fetched" && is_notable { Severity::News } else { Severity::Routine };
-        self.writer.entry(Some(node), HistoryEvent::Noted { what, weight }, vec![subject]);
+        self.writer.record(Some(node), HistoryEvent::Noted { what, weight }, vec![subject]);
     }
 
     pub(super) fn node_name(&self, id: NodeId) -> &str {
@@ -121,12 +121,12 @@ impl Recorder {
             _ => request.replace('_', " "),
         };
         let (about, routine) = (self.subjects_of(&mine), what == "seed node");
-        self.writer.entry(Some(node), HistoryEvent::Changed { what, step, routine }, about);
+        self.writer.record(Some(node), HistoryEvent::Changed { what, step, routine }, about);
     }
 
     fn record_merge(&mut self, node: usize, from: NodeId, what: String, full: bool, way: u8) {
         let from = self.node_index(from);
-        self.attribute(node, from, way);
+        self.attribute_items(node, from, way);
         let fresh = std::mem::take(&mut self.nodes[node].fresh);
         let brought = &self.nodes[node].delivered_by;
         let messages = &self.writer.history.messages;
@@ -141,7 +141,7 @@ impl Recorder {
         let ops: Vec<Index> =
             theirs.iter().copied().filter(|item| !self.writer.history.items[*item].is_record).collect();
         let about = self.subjects_of(if ops.is_empty() { &theirs } else { &ops });
-        self.writer.entry(Some(node), HistoryEvent::Merged { from, what, full, way }, about);
+        self.writer.record(Some(node), HistoryEvent::Merged { from, what, full, way }, about);
     }
 
     fn subjects_of(&self, items: &[Index]) -> Vec<Index> {
@@ -152,9 +152,9 @@ impl Recorder {
         about
     }
 
-    fn rejected(&mut self, from: Option<NodeId>, reason: Reject) -> HistoryEvent {
+    fn rejection_event(&mut self, from: Option<NodeId>, reason: Reject) -> HistoryEvent {
         if let Some(message) = self.arriving {
-            self.refuse(message, reason.name());
+            self.record_rejection(message, reason.name());
         }
         // The node cannot identify the sender of a frame with an invalid signature, but the simulator can.
         let arriving = self.arriving.filter(|_| reason == Reject::BadSignature);
@@ -171,12 +171,12 @@ impl Recorder {
             "retiring" => format!("{name} is retiring"),
             _ => format!("{name} is {stage}"),
         };
-        self.writer.entry(Some(node), HistoryEvent::Noted { what, weight: Severity::News }, vec![subject]);
+        self.writer.record(Some(node), HistoryEvent::Noted { what, weight: Severity::News }, vec![subject]);
     }
 
     /// The subject of a signing key of this node. A new key gets a number.
     pub(super) fn own_key(&mut self, node: usize, kid: &str) -> Index {
-        if let Some(subject) = self.names.known(kid) {
+        if let Some(subject) = self.names.lookup_id(kid) {
             return subject;
         }
         self.nodes[node].keys += 1;

@@ -12,7 +12,7 @@ use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::facts::{CELL_CHANNEL, ENTRY_CHANNEL};
-use crate::history::frames::{ItemId, entries};
+use crate::history::frames::{ItemId, entry_items};
 use crate::history::{HistoryEvent, Index, ReplicatedItem, names};
 use crate::model::batch;
 
@@ -43,13 +43,13 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             ItemId::Entry(_, Some(name)) => name.replica.node == id,
             _ => true,
         };
-        for one in entries(entry, &value).into_iter().filter(is_own) {
+        for one in entry_items(entry, &value).into_iter().filter(is_own) {
             if !recorder.known.contains_key(&one) {
                 let about = recorder.entry_subject(entry);
                 let name = recorder.names.name(about).to_owned();
-                recorder.names.replace(&format!("{entry:?}"), &name);
-                let verb = if kind == EntryKind::LISTED { "update" } else { "end" };
-                let what = recorder.describe_change(|name| format!("{verb} {name}"), about);
+                recorder.names.add_replacement(&format!("{entry:?}"), &name);
+                let action = if kind == EntryKind::LISTED { "update" } else { "end" };
+                let what = recorder.describe_change(|name| format!("{action} {name}"), about);
                 recorder.add_item(node, one, what, vec![about]);
             }
         }
@@ -64,13 +64,13 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
 
 impl Recorder {
     /// Records a view that a node publishes, and the items that the node holds since then.
-    pub fn published(&mut self, node: usize, view: &Arc<View>) {
+    pub fn record_view(&mut self, node: usize, view: &Arc<View>) {
         let before = self.nodes[node].view.replace(view.clone());
         let empty = symbolon_core::crdt::VersionVector::new();
         let held = before.as_ref().map_or(&empty, |before| before.cells.vector());
         let mut gained = Vec::new();
         let history = &self.writer.history;
-        let exists = |item: &Index| (0..self.ids.len()).any(|at| history.items[*item].is_held(at, Index::MAX));
+        let exists = |item: &Index| (0..self.ids.len()).any(|at| history.items[*item].is_stored_on(at, Index::MAX));
         for (replica, seq) in view.cells.vector().changes_since(held) {
             let op = |seq| ItemId::Op(Dot { replica, seq });
             let ops = self.known.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
@@ -79,8 +79,8 @@ impl Recorder {
         }
         let is_new = |id: &EntryId, value| before.as_ref().is_none_or(|before| before.entries.get(id) != Some(value));
         let updated = view.entries.iter().filter(|(_, id, value)| is_new(id, value));
-        let updated = updated.flat_map(|(_, id, value)| entries(*id, value));
-        gained.extend(updated.flat_map(|one| self.items_in(one)));
+        let updated = updated.flat_map(|(_, id, value)| entry_items(*id, value));
+        gained.extend(updated.flat_map(|one| self.covered_items(one)));
         for record in view.nodes.values() {
             let version = before.as_ref().and_then(|before| Some(before.nodes.get(&record.node)?.version));
             if version != Some(record.version) {
@@ -89,7 +89,7 @@ impl Recorder {
         }
         self.nodes[node].unattributed.clear();
         for item in gained {
-            if !self.writer.history.items[item].is_held(node, self.writer.history.entries.len()) {
+            if !self.writer.history.items[item].is_stored_on(node, self.writer.history.entries.len()) {
                 self.record_item_event(node, item, true);
                 self.nodes[node].fresh.push(item);
                 self.nodes[node].unattributed.push(item);
@@ -100,8 +100,8 @@ impl Recorder {
     }
 
     /// The recorded items that a node has once it has this one.
-    pub(super) fn items_in(&self, one: ItemId) -> impl Iterator<Item = Index> + '_ {
-        self.known.range(one.covered()).map(|(_, item)| *item)
+    pub(super) fn covered_items(&self, one: ItemId) -> impl Iterator<Item = Index> + '_ {
+        self.known.range(one.covered_range()).map(|(_, item)| *item)
     }
 
     /// Records the items that a node held before a restart, and that are missing from its disk.
@@ -112,19 +112,19 @@ impl Recorder {
             ItemId::Entry(id, _) => view
                 .entries
                 .get(id)
-                .is_some_and(|value| entries(*id, value).iter().any(|held| held.covered().contains(one))),
+                .is_some_and(|value| entry_items(*id, value).iter().any(|held| held.covered_range().contains(one))),
             ItemId::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
         };
         let gone = self
             .known
             .iter()
-            .filter(|(one, item)| self.writer.history.items[**item].is_held(node, here) && !holds(one));
+            .filter(|(one, item)| self.writer.history.items[**item].is_stored_on(node, here) && !holds(one));
         let gone: Vec<Index> = gone.map(|(_, item)| *item).collect();
         gone.into_iter().for_each(|item| self.record_item_event(node, item, false));
     }
 
     /// Records that a hostile member claims a change of this node which the node never made.
-    pub fn lied(&mut self, node: usize, dot: Dot, key: &CellId) {
+    pub fn record_forgery(&mut self, node: usize, dot: Dot, key: &CellId) {
         if !self.known.contains_key(&ItemId::Op(dot)) {
             let about = self.cell_subject(key);
             let what = format!("forge a change to {}", self.names.name(about));
@@ -134,11 +134,15 @@ impl Recorder {
 
     fn add_item(&mut self, author: usize, name: ItemId, what: String, about: Vec<Index>) {
         let is_record = matches!(name, ItemId::Record(..));
-        let way = if matches!(name, ItemId::Entry(..)) { ENTRY_CHANNEL } else { CELL_CHANNEL };
+        let channel = if matches!(name, ItemId::Entry(..)) { ENTRY_CHANNEL } else { CELL_CHANNEL };
         let (at_ms, step) = (self.writer.now_ms, self.step);
         let index = self.writer.history.items.len();
         if let ItemId::Op(dot) = name {
-            self.names.item(dot.to_string(), index, format!("“{what}” from {}", self.writer.history.node(author)));
+            self.names.add_item_replacement(
+                dot.to_string(),
+                index,
+                format!("“{what}” from {}", self.writer.history.node(author)),
+            );
         }
         self.known.insert(name, index);
         self.writer.history.items.push(ReplicatedItem {
@@ -147,7 +151,7 @@ impl Recorder {
             step,
             what,
             is_record,
-            way,
+            way: channel,
             about,
             spread: Vec::new(),
         });
@@ -169,7 +173,7 @@ impl Recorder {
     }
 
     fn cell_subject(&mut self, key: &CellId) -> Index {
-        if let Some(user) = names::user(key) {
+        if let Some(user) = names::cell_owner(key) {
             return self.names.bind(&format!("users/{user}"), &format!("user {user}"));
         }
         const CLIENT_COLLECTIONS: [Collection; 5] = [
@@ -183,15 +187,18 @@ impl Recorder {
         match key.collection {
             // An id that an administrator chose is its own name.
             _ if is_named && CLIENT_COLLECTIONS.contains(&key.collection) => {
-                self.names.subject(&format!("client {}", key.id))
+                self.names.intern_subject(&format!("client {}", key.id))
             }
-            Client::COLLECTION | ClientSecret::COLLECTION | status::CLIENTS => self.subject_of("client", &key.id),
+            Client::COLLECTION | ClientSecret::COLLECTION | status::CLIENTS => self.subject_for_id("client", &key.id),
             Scope::COLLECTION => self.names.bind(&format!("scopes/{}", key.id), &format!("scope {}", key.id)),
             Group::COLLECTION => self.names.bind(&format!("groups/{}", key.id), &format!("group {}", key.id)),
-            WrappingKeyMeta::COLLECTION => self.names.of("wrapping key", &key.id),
-            status::KEYS => self.names.of("key", &key.id),
+            WrappingKeyMeta::COLLECTION => self.names.intern_id("wrapping key", &key.id),
+            status::KEYS => self.names.intern_id("key", &key.id),
             // The ID may be an ordinary word, such as `all`, which must not be replaced in messages.
-            _ => self.names.known(&key.id).unwrap_or_else(|| self.names.of("cell", &format!("cell {}", key.id))),
+            _ => self
+                .names
+                .lookup_id(&key.id)
+                .unwrap_or_else(|| self.names.intern_id("cell", &format!("cell {}", key.id))),
         }
     }
 
@@ -199,31 +206,31 @@ impl Recorder {
         let kind = match id.kind {
             EntryKind::TOKEN => "token",
             EntryKind::SESSION => "session",
-            EntryKind::REDEMPTION => return self.names.subject("a redeemed code"),
-            EntryKind::ROTATION => return self.names.subject("a used refresh token"),
-            EntryKind::USER_CODE => return self.names.subject("a device code"),
-            EntryKind::SESSION_CLIENTS => return self.names.subject("the apps of a session"),
-            EntryKind::RETIRED_KEY => return self.names.subject("a retired signing key"),
-            EntryKind::PUSHED => return self.names.subject("a pushed request"),
-            EntryKind::USED_FACTOR => return self.names.subject("a used factor"),
-            EntryKind::LISTED => return self.names.subject("a list of sessions"),
-            _ if id == CutoffSubject::Everybody.entry() => return self.names.subject("all users"),
+            EntryKind::REDEMPTION => return self.names.intern_subject("a redeemed code"),
+            EntryKind::ROTATION => return self.names.intern_subject("a used refresh token"),
+            EntryKind::USER_CODE => return self.names.intern_subject("a device code"),
+            EntryKind::SESSION_CLIENTS => return self.names.intern_subject("the apps of a session"),
+            EntryKind::RETIRED_KEY => return self.names.intern_subject("a retired signing key"),
+            EntryKind::PUSHED => return self.names.intern_subject("a pushed request"),
+            EntryKind::USED_FACTOR => return self.names.intern_subject("a used factor"),
+            EntryKind::LISTED => return self.names.intern_subject("a list of sessions"),
+            _ if id == CutoffSubject::Everybody.entry() => return self.names.intern_subject("all users"),
             _ => {
                 let ends = |known: &str| match known.strip_prefix("users/") {
                     Some(user) => CutoffSubject::User(user).entry() == id,
                     None => CutoffSubject::Client(known).entry() == id,
                 };
-                return self.names.find(ends).unwrap_or_else(|| self.names.subject("an unnamed object"));
+                return self.names.find(ends).unwrap_or_else(|| self.names.intern_subject("an unnamed object"));
             }
         };
-        self.subject_of(kind, &format!("{id:?}"))
+        self.subject_for_id(kind, &format!("{id:?}"))
     }
 
     /// The subject of an id. A new id takes the name that the current step uses for it.
-    fn subject_of(&mut self, kind: &str, id: &str) -> Index {
-        match (self.names.known(id), self.step_subject(kind)) {
+    fn subject_for_id(&mut self, kind: &str, id: &str) -> Index {
+        match (self.names.lookup_id(id), self.step_subject(kind)) {
             (None, Some(name)) => self.names.bind(id, &name),
-            _ => self.names.of(kind, id),
+            _ => self.names.intern_id(kind, id),
         }
     }
 
@@ -236,7 +243,7 @@ impl Recorder {
             record.token_keys.iter().map(|key| (self.own_key(node, &key.kid), key.stage)).collect();
         let labels: Vec<String> = keys
             .iter()
-            .map(|(index, stage)| format!("{} {}", self.names.name(*index), names::stage(*stage)))
+            .map(|(index, stage)| format!("{} {}", self.names.name(*index), names::stage_name(*stage)))
             .collect();
         let what = match labels.len() {
             0 => "publish a record without keys".to_owned(),
@@ -249,7 +256,7 @@ impl Recorder {
 pub(super) fn describe_op(name: &str, key: &CellId, value: Option<&Value>) -> String {
     let is_denial = [status::CLIENTS, status::KEYS, status::USERS].contains(&key.collection);
     match value {
-        Some(value) if is_denial && *value == status::denied() => format!("deny {name}"),
+        Some(value) if is_denial && *value == status::denied_value() => format!("deny {name}"),
         Some(_) => format!("write {name}"),
         None => format!("remove {name}"),
     }

@@ -10,23 +10,23 @@ use symbolon_core::wire::row;
 use super::Recorder;
 use super::details::join_bounded;
 use super::items::describe_op;
-use crate::history::frames::{ItemId, entries};
+use crate::history::frames::{ItemId, entry_items};
 use crate::history::{Index, ReplicatedItem, names};
 
 /// A function that describes rows of a node, and returns their subjects.
-pub(super) type Describe = fn(&Recorder, usize, &[Row]) -> (String, Vec<Index>);
+pub(super) type DescribeRowsFn = fn(&Recorder, usize, &[Row]) -> (String, Vec<Index>);
 
 /// Describes what a write adds to the durable state of a node: replicated changes first, then local data.
-pub(super) fn describe(recorder: &Recorder, node: usize, rows: &[Row]) -> (String, Vec<Index>) {
+pub(super) fn describe_write(recorder: &Recorder, node: usize, rows: &[Row]) -> (String, Vec<Index>) {
     let view = recorder.nodes[node].view.as_deref();
-    let mut summary = Summary { recorder, node, view, parts: Vec::new(), about: BTreeSet::new() };
+    let mut summary = WriteSummary { recorder, node, view, parts: Vec::new(), about: BTreeSet::new() };
     for table in [Table::Cells, Table::Expiring, Table::Records, Table::Secrets, Table::Pinned, Table::Meta] {
-        rows.iter().filter(|row| row.table == table).for_each(|row| summary.row(row));
+        rows.iter().filter(|row| row.table == table).for_each(|row| summary.add_row(row));
     }
     // Nearly every write has rows in these tables, so they are named only if it has nothing else.
     if summary.parts.is_empty() {
         for row in rows {
-            summary.add(match row.table {
+            summary.add_part(match row.table {
                 Table::Marks => "version vector".into(),
                 Table::Meta => "metadata".into(),
                 Table::Audit => "audit log".into(),
@@ -50,7 +50,7 @@ pub(super) fn describe_stored(recorder: &Recorder, _: usize, rows: &[Row]) -> (S
     (join_bounded(parts, "; "), about)
 }
 
-struct Summary<'a> {
+struct WriteSummary<'a> {
     recorder: &'a Recorder,
     node: usize,
     /// The durable state of the node before the write.
@@ -59,15 +59,15 @@ struct Summary<'a> {
     about: BTreeSet<Index>,
 }
 
-impl<'a> Summary<'a> {
-    fn add(&mut self, part: String) {
+impl<'a> WriteSummary<'a> {
+    fn add_part(&mut self, part: String) {
         if !self.parts.contains(&part) {
             self.parts.push(part);
         }
     }
 
     /// The item of the history with this id. Its subjects become subjects of the write.
-    fn item(&mut self, id: ItemId) -> Option<&'a ReplicatedItem> {
+    fn include_item(&mut self, id: ItemId) -> Option<&'a ReplicatedItem> {
         let item = &self.recorder.writer.history.items[*self.recorder.known.get(&id)?];
         self.about.extend(&item.about);
         Some(item)
@@ -75,53 +75,53 @@ impl<'a> Summary<'a> {
 
     /// Adds a change to the object `name`, by the title of its step. Where writes are attributed to steps by their
     /// time, a title that does not mention the object may belong to a concurrent step, so `derived` is used instead.
-    fn change(&mut self, item: &ReplicatedItem, name: &str, derived: String) {
+    fn add_change(&mut self, item: &ReplicatedItem, name: &str, derived: String) {
         let is_mentioned = item.what.split([' ', ':']).any(|word| name.rsplit(' ').next() == Some(word));
         let is_reliable = item.step.is_some() && (self.recorder.attribution_ms == 0 || is_mentioned);
         let what = if is_reliable { &item.what } else { &derived };
-        self.add(match item.author == self.node {
+        self.add_part(match item.author == self.node {
             true => format!("“{what}”"),
             false => format!("“{what}” from {}", self.recorder.writer.history.node(item.author)),
         });
     }
 
-    fn row(&mut self, row: &Row) {
+    fn add_row(&mut self, row: &Row) {
         match (row.table, row.value.as_deref()) {
-            (Table::Cells, value) => row::read_cell_key(&row.key).iter().for_each(|key| self.cell(key, value)),
-            (Table::Expiring, Some(value)) => self.entry(&row.key, value),
-            (Table::Expiring, None) => self.add("removal of expired entries".into()),
-            (Table::Records, Some(value)) => self.record(&row.key, value),
-            (Table::Records, None) => self.add("removal of a node record".into()),
-            (Table::Secrets, Some(_)) => self.add("a private key".into()),
-            (Table::Secrets, None) => self.add("removal of a private key".into()),
-            (Table::Pinned, _) if row::is_statement_key(&row.key) => self.add("a membership statement".into()),
+            (Table::Cells, value) => row::read_cell_key(&row.key).iter().for_each(|key| self.add_cell(key, value)),
+            (Table::Expiring, Some(value)) => self.add_entry(&row.key, value),
+            (Table::Expiring, None) => self.add_part("removal of expired entries".into()),
+            (Table::Records, Some(value)) => self.add_node_record(&row.key, value),
+            (Table::Records, None) => self.add_part("removal of a node record".into()),
+            (Table::Secrets, Some(_)) => self.add_part("a private key".into()),
+            (Table::Secrets, None) => self.add_part("removal of a private key".into()),
+            (Table::Pinned, _) if row::is_statement_key(&row.key) => self.add_part("a membership statement".into()),
             (Table::Pinned, Some(value)) => {
                 let name = row::read_pinned(value).map_or("?", |peer| self.recorder.node_name(peer.node));
-                self.add(format!("pinned peer {name}"));
+                self.add_part(format!("pinned peer {name}"));
             }
-            (Table::Pinned, None) => self.add("removal of a pinned peer".into()),
+            (Table::Pinned, None) => self.add_part("removal of a pinned peer".into()),
             // The first write of an incarnation makes its number durable.
             (Table::Meta, _) if !self.recorder.nodes[self.node].has_written => {
-                self.add(format!("the start of incarnation {}", self.recorder.nodes[self.node].incarnations));
+                self.add_part(format!("the start of incarnation {}", self.recorder.nodes[self.node].incarnations));
             }
             _ => {}
         }
     }
 
-    fn record(&mut self, key: &[u8], value: &[u8]) {
+    fn add_node_record(&mut self, key: &[u8], value: &[u8]) {
         let Ok(record) = row::read_record(value) else { return };
         let owner = self.recorder.node_name(record.node);
         if key != row::record_key(record.node) {
-            return self.add(format!("a former record of {owner}"));
+            return self.add_part(format!("a former record of {owner}"));
         }
-        let part = match self.item(ItemId::Record(record.node, record.version)) {
+        let part = match self.include_item(ItemId::Record(record.node, record.version)) {
             Some(item) if item.author == self.node => format!("“{}”", item.what),
             _ => format!("the record of {owner}"),
         };
-        self.add(part);
+        self.add_part(part);
     }
 
-    fn cell(&mut self, key: &CellId, value: Option<&[u8]>) {
+    fn add_cell(&mut self, key: &CellId, value: Option<&[u8]>) {
         let (view, name) = (self.view, self.recorder.object_name(key));
         self.about.extend(self.recorder.known_subject(key));
         let is_new = |op: &&Op<Value>| view.is_none_or(|view| !view.cells.vector().knows(op.dot));
@@ -129,33 +129,37 @@ impl<'a> Summary<'a> {
         let cell = value.and_then(|value| row::read_cell_row(value).ok());
         let mut is_described = false;
         for op in cell.iter().flat_map(|cell| cell.ops()).filter(is_new) {
-            if let Some(item) = self.item(ItemId::Op(op.dot)) {
-                self.change(item, name, describe_op(name, key, op.value.as_ref()));
+            if let Some(item) = self.include_item(ItemId::Op(op.dot)) {
+                self.add_change(item, name, describe_op(name, key, op.value.as_ref()));
                 is_described = true;
             }
         }
         if !is_described {
-            self.add(format!("{} of {name}", if value.is_some() { "an update" } else { "removal of a tombstone" }));
+            self.add_part(format!(
+                "{} of {name}",
+                if value.is_some() { "an update" } else { "removal of a tombstone" }
+            ));
         }
     }
 
-    fn entry(&mut self, key: &[u8], value: &[u8]) {
+    fn add_entry(&mut self, key: &[u8], value: &[u8]) {
         let Ok((kind, id, _, value)) = row::read_entry(key, value) else { return };
         let id = EntryId::new(kind, id);
-        let stored = self.view.and_then(|view| view.entries.get(&id)).map_or(Vec::new(), |value| entries(id, value));
-        let mut all = entries(id, &value);
+        let stored =
+            self.view.and_then(|view| view.entries.get(&id)).map_or(Vec::new(), |value| entry_items(id, value));
+        let mut all = entry_items(id, &value);
         if all.iter().any(|one| !stored.contains(one)) {
             all.retain(|one| !stored.contains(one));
         }
         for one in all {
-            let item = self.item(one);
+            let item = self.include_item(one);
             let name = self.recorder.entry_name(kind, item);
             match (kind, item) {
                 (EntryKind::TOKEN | EntryKind::SESSION, Some(item)) => {
-                    self.change(item, name, format!("revoke {name}"))
+                    self.add_change(item, name, format!("revoke {name}"))
                 }
-                (EntryKind::CUTOFF, Some(item)) => self.change(item, name, format!("set a cutoff for {name}")),
-                _ => self.add(name.to_owned()),
+                (EntryKind::CUTOFF, Some(item)) => self.add_change(item, name, format!("set a cutoff for {name}")),
+                _ => self.add_part(name.to_owned()),
             }
         }
     }
@@ -164,7 +168,10 @@ impl<'a> Summary<'a> {
 impl Recorder {
     /// The subject of a cell, if the history has one for it.
     pub(super) fn known_subject(&self, key: &CellId) -> Option<Index> {
-        self.cell_subjects.get(key).copied().or_else(|| self.names.known(&format!("users/{}", names::user(key)?)))
+        self.cell_subjects
+            .get(key)
+            .copied()
+            .or_else(|| self.names.lookup_id(&format!("users/{}", names::cell_owner(key)?)))
     }
 
     /// The name of the user, client or other object that a cell belongs to.
@@ -183,7 +190,7 @@ impl Recorder {
             (_, Some(subject)) => {
                 let mut clients = self.inspector.iter().flat_map(|inspector| &inspector.clients);
                 let client =
-                    clients.find(|(id, _)| kind == EntryKind::CUTOFF && self.names.known(id) == Some(*subject));
+                    clients.find(|(id, _)| kind == EntryKind::CUTOFF && self.names.lookup_id(id) == Some(*subject));
                 client.map_or(self.names.name(*subject), |(_, name)| name)
             }
         }

@@ -11,29 +11,29 @@ use symbolon_engine::history::Fields;
 
 use super::Recorder;
 use super::details::{Inspector, join_bounded};
-use crate::history::frames::entries;
+use crate::history::frames::entry_items;
 use crate::history::{Index, names};
 
 /// The fields of a running node. Fields without a value are omitted.
 pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, view: &View) -> Fields {
-    let state = State { recorder, inspector, node, view };
-    let (objects, (revocations, other_entries)) = (state.objects(), state.entries());
+    let state = StateFormatter { recorder, inspector, node, view };
+    let (objects, (revocations, other_entries)) = (state.objects(), state.format_entries());
     let alarms = view.readiness.alarms.iter().map(|(name, _)| (*name).to_owned());
     let (live, all) = (view.cells.live_len(), view.cells.len());
     let fields = [
-        ("readiness", state.readiness()),
+        ("readiness", state.format_readiness()),
         ("alarms", join_bounded(alarms, ", ")),
         ("incarnation", recorder.nodes[node].incarnations.to_string()),
-        ("version vector", state.vector()),
-        ("peers", state.peers()),
+        ("version vector", state.format_vector()),
+        ("peers", state.format_peers()),
         ("signing keys", state.signing_keys()),
         ("verification keys", state.verification_keys()),
         ("wrapping keys", state.wrapping_keys()),
-        ("users", state.list(&objects, "user ", |object| state.user(object))),
-        ("groups", state.list(&objects, "group ", |object| presence(view.get::<Group>(object.id).is_some()))),
-        ("clients", state.list(&objects, "client ", |object| state.client(object))),
-        ("scopes", state.list(&objects, "scope ", |object| presence(view.get::<Scope>(object.id).is_some()))),
-        ("other cells", state.list(&objects, "cell ", |object| presence(object.is_live))),
+        ("users", state.list(&objects, "user ", |object| state.format_user(object))),
+        ("groups", state.list(&objects, "group ", |object| presence_label(view.get::<Group>(object.id).is_some()))),
+        ("clients", state.list(&objects, "client ", |object| state.format_client(object))),
+        ("scopes", state.list(&objects, "scope ", |object| presence_label(view.get::<Scope>(object.id).is_some()))),
+        ("other cells", state.list(&objects, "cell ", |object| presence_label(object.is_live))),
         ("revocations", revocations),
         ("other entries", other_entries),
         ("cells", format!("{live} live, {} deleted", all - live)),
@@ -41,7 +41,7 @@ pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, vi
     fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-struct State<'a> {
+struct StateFormatter<'a> {
     recorder: &'a Recorder,
     inspector: &'a Inspector,
     node: usize,
@@ -49,7 +49,7 @@ struct State<'a> {
 }
 
 /// A user, a client or the like, with a summary of all its cells.
-struct Object<'a> {
+struct ObjectSummary<'a> {
     name: &'a str,
     id: &'a str,
     /// The latest change.
@@ -60,12 +60,12 @@ struct Object<'a> {
     is_live: bool,
 }
 
-fn presence(is_present: bool) -> String {
+fn presence_label(is_present: bool) -> String {
     if is_present { "present" } else { "deleted" }.into()
 }
 
-impl<'a> State<'a> {
-    fn readiness(&self) -> String {
+impl<'a> StateFormatter<'a> {
+    fn format_readiness(&self) -> String {
         let mut reasons: Vec<&str> = self.view.readiness.reported().map(|(name, _)| *name).collect();
         reasons.dedup();
         match (reasons.is_empty(), self.view.is_caught_up) {
@@ -76,7 +76,7 @@ impl<'a> State<'a> {
     }
 
     /// An incarnation as `n2`, or as `n2#3` if it is not the first of its node.
-    fn incarnation(&self, id: ReplicaId) -> String {
+    fn format_incarnation(&self, id: ReplicaId) -> String {
         match self.inspector.incarnations.get(&id) {
             Some((node, 1)) => self.recorder.writer.history.node(*node).to_owned(),
             Some((node, number)) => format!("{}#{number}", self.recorder.writer.history.node(*node)),
@@ -85,18 +85,18 @@ impl<'a> State<'a> {
     }
 
     /// The version vector, with the closed incarnations last.
-    fn vector(&self) -> String {
+    fn format_vector(&self) -> String {
         let mut vector: Vec<(ReplicaId, u64)> = self.view.cells.vector().iter().collect();
         vector.sort_by_cached_key(|(id, seq)| (*seq == MAX_SEQ, self.inspector.incarnations.get(id)));
         let entry = |(id, seq)| match seq {
-            MAX_SEQ => format!("{}:closed", self.incarnation(id)),
-            _ => format!("{}:{seq}", self.incarnation(id)),
+            MAX_SEQ => format!("{}:closed", self.format_incarnation(id)),
+            _ => format!("{}:{seq}", self.format_incarnation(id)),
         };
         join_bounded(vector.into_iter().map(entry), ", ")
     }
 
     /// The peers, grouped by their status.
-    fn peers(&self) -> String {
+    fn format_peers(&self) -> String {
         let (view, unreachable) = (self.view, &self.inspector.nodes[self.node].unreachable);
         let known = view.nodes.keys().chain(view.pinned.keys()).filter(|id| **id != view.identity.node);
         let known: BTreeSet<(usize, NodeId)> = known.map(|id| (self.recorder.node_index(*id), *id)).collect();
@@ -116,16 +116,16 @@ impl<'a> State<'a> {
     }
 
     /// A signing key as `k1 of n2`.
-    fn key(&self, kid: &str) -> &'a str {
+    fn key_name(&self, kid: &str) -> &'a str {
         let names = &self.recorder.names;
-        names.known(kid).map_or("unnamed", |key| names.name(key).trim_start_matches("key "))
+        names.lookup_id(kid).map_or("unnamed", |key| names.name(key).trim_start_matches("key "))
     }
 
     fn signing_keys(&self) -> String {
         let Some(record) = self.view.nodes.get(&self.view.identity.node) else { return String::new() };
         let keys = record.token_keys.iter().map(|key| {
-            let stage = if self.view.key_is_withdrawn(&key.kid) { "withdrawn" } else { names::stage(key.stage) };
-            format!("{}: {stage}", self.key(&key.kid))
+            let stage = if self.view.key_is_withdrawn(&key.kid) { "withdrawn" } else { names::stage_name(key.stage) };
+            format!("{}: {stage}", self.key_name(&key.kid))
         });
         join_bounded(keys, "; ")
     }
@@ -134,7 +134,7 @@ impl<'a> State<'a> {
     fn verification_keys(&self) -> String {
         let mut owners: BTreeMap<usize, BTreeSet<&str>> = BTreeMap::new();
         for (kid, key) in &self.view.token_keys {
-            let number = self.key(kid).split(' ').next().unwrap_or_default();
+            let number = self.key_name(kid).split(' ').next().unwrap_or_default();
             owners.entry(self.recorder.node_index(key.owner)).or_default().insert(number);
         }
         let history = &self.recorder.writer.history;
@@ -145,7 +145,7 @@ impl<'a> State<'a> {
     fn wrapping_keys(&self) -> String {
         let (names, wrapping) = (&self.recorder.names, &self.view.wrapping);
         let keys = wrapping.keys.iter().enumerate().map(|(index, key)| {
-            let name = names.known(&key.id.to_string()).map_or("unnamed", |key| names.name(key));
+            let name = names.lookup_id(&key.id.to_string()).map_or("unnamed", |key| names.name(key));
             let usage = if wrapping.sealing == Some(index) { " (encrypts)" } else { "" };
             format!("{}{usage}", name.trim_start_matches("wrapping "))
         });
@@ -153,42 +153,53 @@ impl<'a> State<'a> {
     }
 
     /// All objects that have cells, the most recently changed first.
-    fn objects(&self) -> Vec<Object<'a>> {
-        let mut objects: BTreeMap<Index, Object<'a>> = BTreeMap::new();
+    fn objects(&self) -> Vec<ObjectSummary<'a>> {
+        let mut objects: BTreeMap<Index, ObjectSummary<'a>> = BTreeMap::new();
         for (key, cell) in self.view.cells.iter() {
             let latest = cell.ops().iter().map(|op| (op.hlc, op.dot)).max();
             let (Some(subject), Some(latest)) = (self.recorder.known_subject(key), latest) else { continue };
-            let (name, id) = (self.recorder.object_name(key), names::user(key).unwrap_or(&key.id));
-            let object =
-                objects.entry(subject).or_insert(Object { name, id, latest, has_conflict: false, is_live: false });
+            let (name, id) = (self.recorder.object_name(key), names::cell_owner(key).unwrap_or(&key.id));
+            let object = objects.entry(subject).or_insert(ObjectSummary {
+                name,
+                id,
+                latest,
+                has_conflict: false,
+                is_live: false,
+            });
             object.latest = object.latest.max(latest);
             object.is_live |= cell.is_live();
             let mut values = cell.siblings().map(|sibling| sibling.value);
             object.has_conflict |= values.next().is_some_and(|first| values.any(|other| other != first));
         }
-        let mut objects: Vec<Object<'a>> = objects.into_values().collect();
+        let mut objects: Vec<ObjectSummary<'a>> = objects.into_values().collect();
         objects.sort_by_key(|object| Reverse(object.latest));
         objects
     }
 
     /// Lists the objects of one kind, each with its state and the dot of its latest change.
-    fn list(&self, objects: &[Object<'_>], kind: &str, state: impl Fn(&Object<'_>) -> String) -> String {
-        let objects: Vec<&Object<'_>> = objects.iter().filter(|object| object.name.starts_with(kind)).collect();
+    fn list(
+        &self,
+        objects: &[ObjectSummary<'_>],
+        kind: &str,
+        state: impl Fn(&ObjectSummary<'_>) -> String,
+    ) -> String {
+        let objects: Vec<&ObjectSummary<'_>> =
+            objects.iter().filter(|object| object.name.starts_with(kind)).collect();
         let parts = objects.into_iter().map(|object| {
             let (name, Dot { replica, seq }) = (&object.name[kind.len()..], object.latest.1);
             let conflict = if object.has_conflict { ", concurrent values" } else { "" };
-            format!("{name}: {}{conflict} ({}:{seq})", state(object), self.incarnation(replica))
+            format!("{name}: {}{conflict} ({}:{seq})", state(object), self.format_incarnation(replica))
         });
         join_bounded(parts, "; ")
     }
 
-    fn user(&self, object: &Object<'_>) -> String {
+    fn format_user(&self, object: &ObjectSummary<'_>) -> String {
         let Some(user) = self.view.user(object.id) else { return "deleted".into() };
         let role = if self.view.is_admin(object.id) { ", admin" } else { "" };
         format!("{}{role}", if user.is_disabled { "disabled" } else { "enabled" })
     }
 
-    fn client(&self, object: &Object<'_>) -> String {
+    fn format_client(&self, object: &ObjectSummary<'_>) -> String {
         match self.view.get::<Client>(object.id) {
             Some(client) if object.name.ends_with(&client.name) => "present".into(),
             Some(client) => format!("named “{}”", client.name),
@@ -198,10 +209,10 @@ impl<'a> State<'a> {
     }
 
     /// The revocations, latest first, and the number of other expiring entries of each kind.
-    fn entries(&self) -> (String, String) {
+    fn format_entries(&self) -> (String, String) {
         let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
         for (_, id, value) in self.view.entries.iter() {
-            let item = entries(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
+            let item = entry_items(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
             let name = recorder.entry_name(id.kind, item.map(|item| &recorder.writer.history.items[item]));
             match id.kind {
                 EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),

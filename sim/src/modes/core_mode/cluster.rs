@@ -1,4 +1,5 @@
-//! Implements the node and cluster interfaces through which steps act in core mode.
+//! Implements `Nodes` and `SimulatedCluster` for core mode, so that scenario steps can control its replicas and
+//! inject faults.
 
 use std::sync::Arc;
 
@@ -10,16 +11,16 @@ use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
 use super::event_loop::{CoreWorld, WorldEvent, frame_hash};
-use super::forged_tokens::forgeries;
+use super::forged_tokens::forge_variants;
 use super::process::CRASH_STREAM;
 use crate::checks::{MintedToken, Observation};
 use crate::client::{Admission, CallResult, ReplicaClient};
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, MAX_ENTRIES, Recorder};
 use crate::plan::action::TrustFile;
-use crate::plan::{KeyedRng, Plan, Span, Start};
+use crate::plan::{InitialMembership, KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
-use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, Run, SimulatedCluster, scheduler};
+use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
 
 /// After one in this many introspections, forged copies of the token are presented to the node too.
 const FORGERY_INTERVAL: usize = 4;
@@ -75,7 +76,7 @@ impl Nodes for CoreWorld<'_> {
         let pauses = host.replica.is_some() && !host.paused.is_paused();
         if pauses {
             host.paused.begin();
-            self.with_recorder(|recorder| recorder.entry(Some(node), HistoryEvent::Paused));
+            self.with_recorder(|recorder| recorder.add_entry(Some(node), HistoryEvent::Paused));
         }
         pauses
     }
@@ -103,7 +104,7 @@ impl Nodes for CoreWorld<'_> {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         let accept =
-            |client: ReplicaClient| async move { client.ask(AcceptDatabase).await.map(|_| CallResult::Done) };
+            |client: ReplicaClient| async move { client.try_request(AcceptDatabase).await.map(|_| CallResult::Done) };
         self.start_call(node, number, Box::new(move |client| Box::pin(accept(client))));
     }
 
@@ -121,7 +122,8 @@ impl Nodes for CoreWorld<'_> {
     fn tear_disk(&mut self, node: usize) {
         self.crash(node);
         let host = &mut self.nodes[node];
-        let torn = host.disk.stored.tear(self.run.chance.at(CRASH_STREAM).at(node as u64).at(host.incarnation).at(1));
+        let torn =
+            host.disk.stored.tear_row(self.run.chance.at(CRASH_STREAM).at(node as u64).at(host.incarnation).at(1));
         self.with_recorder(|recorder| torn.iter().for_each(|row| recorder.row_torn(node, row)));
     }
 
@@ -144,23 +146,23 @@ impl Nodes for CoreWorld<'_> {
     }
 
     fn right_clock(&mut self, node: usize, step: Option<u64>) {
-        if self.nodes[node].clock.right(step) {
+        if self.nodes[node].clock.clear_fault(step) {
             self.record_clock(node, true);
         }
     }
 
     fn accept_clock(&mut self, node: usize) {
-        self.handle(node, Event::AcceptClock);
+        self.handle_event(node, Event::AcceptClock);
     }
 
     fn sever(&mut self, links: &[(usize, usize)]) -> u64 {
         self.cut.add(links);
-        self.run.recorder.as_mut().map_or(0, |recorder| recorder.cut(None, links.to_vec()))
+        self.run.recorder.as_mut().map_or(0, |recorder| recorder.record_cut(None, links.to_vec()))
     }
 
     fn mend(&mut self, links: &[(usize, usize)], cut: u64) {
         if !self.run.healed {
-            self.with_recorder(|recorder| recorder.healed(Some(cut)));
+            self.with_recorder(|recorder| recorder.record_heal(Some(cut)));
             self.cut.remove(links);
         }
     }
@@ -175,7 +177,7 @@ impl Nodes for CoreWorld<'_> {
     }
 
     fn mend_all(&mut self) {
-        self.with_recorder(|recorder| recorder.healed(None));
+        self.with_recorder(|recorder| recorder.record_heal(None));
         self.cut.clear();
         self.clogged.clear();
         self.release_delayed();
@@ -206,11 +208,11 @@ impl Nodes for CoreWorld<'_> {
 }
 
 impl SimulatedCluster for CoreWorld<'_> {
-    fn run(&self) -> &Run {
+    fn run(&self) -> &RunState {
         &self.run
     }
 
-    fn run_mut(&mut self) -> &mut Run {
+    fn run_mut(&mut self) -> &mut RunState {
         &mut self.run
     }
 
@@ -232,7 +234,7 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn storm(&mut self) -> bool {
         let plan = self.run.plan.clone();
-        if plan.start == Start::Acquainted {
+        if plan.start == InitialMembership::Acquainted {
             self.preload_pins();
         }
         for node in (0..plan.nodes.len()).filter(|node| plan.starts_first(*node)) {
@@ -244,7 +246,7 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn pass_until(&mut self, end_ms: u64) -> bool {
         let passed = self.run_until(end_ms);
-        self.with_recorder(|recorder| recorder.at(end_ms));
+        self.with_recorder(|recorder| recorder.set_time(end_ms));
         passed
     }
 
@@ -254,20 +256,20 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn faults(&self, node: usize) -> NodeFaults {
         let host = &self.nodes[node];
-        let is_blocked = |to: &usize| self.cut.has((node, *to)) || self.clogged.has((node, *to));
+        let is_blocked = |to: &usize| self.cut.has_fault((node, *to)) || self.clogged.has_fault((node, *to));
         NodeFaults {
             process: host.replica.as_ref().map(|_| host.incarnation),
             is_paused: host.paused.is_paused(),
             has_slow_disk: host.disk.writes.slow_ms > 0,
             has_failing_disk: host.disk.writes.fails,
             has_failed_disk: host.disk.has_failed,
-            clock_fault: host.clock.fault(),
+            clock_fault: host.clock.active_fault(),
             blocked: (0..self.nodes.len()).filter(is_blocked).collect(),
         }
     }
 
     fn advance_calendar(&mut self, span_ms: u64) {
-        self.nodes.iter_mut().for_each(|node| node.clock.skip(span_ms));
+        self.nodes.iter_mut().for_each(|node| node.clock.skip_forward(span_ms));
     }
 
     fn retry_disk(&mut self, node: usize) {
@@ -288,8 +290,9 @@ impl SimulatedCluster for CoreWorld<'_> {
     fn resume_node(&mut self, node: usize, peer: Option<String>) {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
-        let resume =
-            |client: ReplicaClient| async move { client.ask(Resume { peer }).await.map(|_| CallResult::Done) };
+        let resume = |client: ReplicaClient| async move {
+            client.try_request(Resume { peer }).await.map(|_| CallResult::Done)
+        };
         self.start_call(node, number, Box::new(move |client| Box::pin(resume(client))));
     }
 
@@ -332,7 +335,7 @@ impl SimulatedCluster for CoreWorld<'_> {
     }
 
     fn bring(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
-        self.with_recorder(|recorder| recorder.lied(from, lie.dot, &lie.key));
+        self.with_recorder(|recorder| recorder.record_forgery(from, lie.dot, &lie.key));
         CoreWorld::observe(self, to, &Observation::Lied { name: frame_hash(&frame), lie: &lie });
         let (message, name) = self.register_send_at(from, to, &frame, sent);
         let (bytes, name) = (frame, Some(name));
@@ -348,7 +351,7 @@ impl SimulatedCluster for CoreWorld<'_> {
         self.nodes[node].keys = self.nodes[of].keys.clone();
         let id = self.nodes[node].keys.node();
         self.replace_disk(node, rows);
-        self.with_recorder(|recorder| recorder.impersonates(node, id));
+        self.with_recorder(|recorder| recorder.record_impersonation(node, id));
         CoreWorld::observe(self, node, &Observation::Cloned);
         CoreWorld::start(self, node);
         true
@@ -361,7 +364,7 @@ impl SimulatedCluster for CoreWorld<'_> {
     fn show_forgeries(&mut self, node: usize, token: &MintedToken, view: &Arc<View>) {
         let wall = self.nodes[node].now(self.at_ms).wall;
         let key = view.token_keys.get(&token.kid).filter(|_| self.run.judgements.len() % FORGERY_INTERVAL == 1);
-        for (what, forged) in key.map_or(Vec::new(), |key| forgeries(&token.token, key)) {
+        for (what, forged) in key.map_or(Vec::new(), |key| forge_variants(&token.token, key)) {
             let accepted = verify(view, &forged, wall, &SignatureCache::default()).is_ok();
             CoreWorld::observe(self, node, &Observation::Forged { what, accepted });
         }

@@ -14,13 +14,13 @@ use symbolon_engine::faults::LinkFaults;
 use super::logout::LogoutTask;
 use super::node::CoreNode;
 use super::replica_client::RunningCall;
-use super::trace::Trace;
+use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::{Check, Moment, Observation};
 use crate::history::Index;
 use crate::model::Batch;
 use crate::modes::links::LinkQueues;
-use crate::runner::{FaultEnd, Run, conditions, recording, scheduler};
+use crate::runner::{FaultEnd, RunState, conditions, recording, scheduler};
 use crate::scripts::jobs;
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
@@ -56,7 +56,7 @@ pub(super) struct ReplyTo {
 }
 
 pub(super) struct CoreWorld<'a> {
-    pub run: Run,
+    pub run: RunState,
     pub mutant: Option<ActiveMutant>,
     /// A pending change of the random seed, which makes the run diverge from the original one at a given time.
     pub reseed: Option<Reseed>,
@@ -66,7 +66,7 @@ pub(super) struct CoreWorld<'a> {
     pub effects: VecDeque<(usize, u64, Effect)>,
     pub is_applying: bool,
     pub observer: Option<&'a mut dyn Check>,
-    pub trace: Trace,
+    pub trace: RunTrace,
     pub cut: LinkFaults,
     /// The clogged links. Their messages wait in `delayed`.
     pub clogged: LinkFaults,
@@ -81,7 +81,7 @@ pub(super) struct CoreWorld<'a> {
     pub captures_frames: bool,
     /// Requests of peers that await a reply.
     pub open: BTreeMap<CallId, Option<ReplyTo>>,
-    /// Questions that the replicas have not answered yet.
+    /// Requests to which the replicas have not responded yet.
     pub pending: BTreeMap<CallId, RunningCall>,
     pub down: BTreeSet<usize>,
 }
@@ -94,7 +94,7 @@ impl CoreWorld<'_> {
     /// Runs all events up to this time. Returns false once a check has failed.
     pub(super) fn run_until(&mut self, end_ms: u64) -> bool {
         while self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
-            if !self.run_one() {
+            if !self.run_next_event() {
                 return false;
             }
         }
@@ -105,7 +105,7 @@ impl CoreWorld<'_> {
     /// Runs all events until the heal. Returns false once a check has failed.
     pub(super) fn run_fault_phase(&mut self) -> bool {
         while !self.run.healed {
-            if !self.run_one() {
+            if !self.run_next_event() {
                 return false;
             }
         }
@@ -113,7 +113,7 @@ impl CoreWorld<'_> {
     }
 
     /// Runs the next event. Returns false if there is none, or if a check has failed.
-    fn run_one(&mut self) -> bool {
+    fn run_next_event(&mut self) -> bool {
         let Some((at_ms, event)) = self.agenda.pop() else {
             return false;
         };
@@ -121,7 +121,7 @@ impl CoreWorld<'_> {
         if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= at_ms) {
             self.run.chance = self.run.chance.at(reseed.salt);
         }
-        self.with_recorder(|recorder| recorder.at(at_ms));
+        self.with_recorder(|recorder| recorder.set_time(at_ms));
         self.dispatch(event);
         if self.run.conditions.is_sample_due(at_ms) {
             conditions::update(self);
@@ -131,17 +131,17 @@ impl CoreWorld<'_> {
 
     fn dispatch(&mut self, event: WorldEvent) {
         match event {
-            WorldEvent::Tick { node, incarnation } => self.tick(node, incarnation),
+            WorldEvent::Tick { node, incarnation } => self.handle_tick(node, incarnation),
             WorldEvent::Request { from, to, bytes, name, reply_to, message } => {
                 self.deliver_request(from, to, (bytes, name), reply_to, message);
             }
             WorldEvent::Reply { to, outcome, message } => self.deliver_reply(to, outcome, message),
             WorldEvent::CommitDone { node, commit } => self.finish_commit(node, commit),
-            WorldEvent::AdvancePlan => scheduler::advance(self),
+            WorldEvent::AdvancePlan => scheduler::advance_plan(self),
             WorldEvent::PollConvergence(asking) => self.resume_if_converged(asking),
-            WorldEvent::Start { node } => conditions::around(self, |stage| stage.start(node)),
+            WorldEvent::Start { node } => conditions::with_fault_tracking(self, |cluster| cluster.start(node)),
             WorldEvent::LogoutScan(task) => self.scan_logouts(task),
-            WorldEvent::EndFault(end) => conditions::around(self, |stage| end(stage)),
+            WorldEvent::EndFault(end) => conditions::with_fault_tracking(self, |cluster| end(cluster)),
             WorldEvent::Exit { node, incarnation } => {
                 self.exit_process(node, incarnation);
                 conditions::update(self);
@@ -154,9 +154,9 @@ impl CoreWorld<'_> {
     }
 
     pub(super) fn observe(&mut self, node: usize, observation: &Observation<'_>) {
-        self.run.cover(self.at_ms, node, observation, &self.cut);
+        self.run.record_coverage(self.at_ms, node, observation, &self.cut);
         let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
-        self.run.checks.see(moment, observation);
+        self.run.checks.observe(moment, observation);
         if let Some(observer) = &mut self.observer
             && let Err(what) = observer.see(moment, observation)
         {
@@ -164,7 +164,7 @@ impl CoreWorld<'_> {
         }
     }
 
-    fn tick(&mut self, node: usize, incarnation: u64) {
+    fn handle_tick(&mut self, node: usize, incarnation: u64) {
         let host = &mut self.nodes[node];
         if host.incarnation != incarnation || host.tick_at != Some(self.at_ms) {
             return;
@@ -181,11 +181,11 @@ impl CoreWorld<'_> {
             return;
         }
         self.run.counts.ticks += 1;
-        self.handle(node, Event::Tick);
+        self.handle_event(node, Event::Tick);
     }
 
     /// Hands an event to a node, and carries out the effects. While the node is paused, the event waits.
-    pub(super) fn handle(&mut self, node: usize, event: Event) {
+    pub(super) fn handle_event(&mut self, node: usize, event: Event) {
         self.handle_with_hash(node, event, None);
     }
 
@@ -193,7 +193,7 @@ impl CoreWorld<'_> {
     pub(super) fn handle_with_hash(&mut self, node: usize, event: Event, known: Option<u64>) {
         let now = self.nodes[node].now(self.at_ms);
         let host = &mut self.nodes[node];
-        let Some(event) = host.paused.admit(event) else {
+        let Some(event) = host.paused.queue_if_paused(event) else {
             return;
         };
         let Some(replica) = host.replica.as_mut() else {
@@ -214,11 +214,11 @@ impl CoreWorld<'_> {
             self.observe(node, &Observation::Took { name, wall: now.wall, began });
         }
         self.apply_effects();
-        self.wake(node, self.at_ms);
+        self.schedule_tick(node, self.at_ms);
     }
 
     /// Puts the next tick of a node on the heap, unless an earlier one is there.
-    pub(super) fn wake(&mut self, node: usize, earliest_ms: u64) {
+    pub(super) fn schedule_tick(&mut self, node: usize, earliest_ms: u64) {
         let host = &mut self.nodes[node];
         let Some(replica) = host.replica.as_ref().filter(|_| !host.paused.is_paused()) else {
             return;
@@ -250,29 +250,29 @@ impl CoreWorld<'_> {
     fn apply_effect(&mut self, node: usize, effect: Effect) {
         match effect {
             Effect::Write { id, batch } => self.write(node, id, batch),
-            Effect::Publish(view) => self.publish(node, view),
+            Effect::Publish(view) => self.publish_view(node, view),
             Effect::Send { exchange, to, endpoint: _, frame } => {
                 if let Some(to) = self.resolve_destination(&to) {
                     self.send(node, to, exchange, frame);
                 }
             }
-            Effect::Reply { call, outcome } => self.reply(node, call, outcome),
-            Effect::Answer { call, answer, receipt } => self.answer(node, call, answer, &receipt),
+            Effect::Reply { call, outcome } => self.send_reply(node, call, outcome),
+            Effect::Answer { call, answer, receipt } => self.deliver_response(node, call, answer, &receipt),
             Effect::Work { call, work } => {
-                if let Some(failure) = self.run.app_outages.failure(&work, self.at_ms) {
-                    return self.handle(node, Event::Worked { call, outcome: Some(failure) });
+                if let Some(failure) = self.run.app_outages.outage_result(&work, self.at_ms) {
+                    return self.handle_event(node, Event::Worked { call, outcome: Some(failure) });
                 }
                 if let Work::Tell { app, text, .. } = &work {
                     self.with_recorder(|recorder| recording::logout_sent(recorder, node, app));
                     self.observe(node, &Observation::Told { app, token: text });
                 }
                 let outcome = Some(jobs::work(work));
-                self.handle(node, Event::Worked { call, outcome });
+                self.handle_event(node, Event::Worked { call, outcome });
             }
             Effect::Report { .. } => {} // Nobody asks for one.
             Effect::Note(fact) => {
-                self.trace.fact(self.at_ms, node, &fact);
-                self.with_recorder(|recorder| recorder.fact(node, &fact));
+                self.trace.record_fact(self.at_ms, node, &fact);
+                self.with_recorder(|recorder| recorder.record_log_event(node, &fact));
                 self.observe(node, &Observation::Noted(&fact));
                 if let Fact::Superseded { stops: true, .. } = fact {
                     let incarnation = self.nodes[node].incarnation;
@@ -282,11 +282,11 @@ impl CoreWorld<'_> {
         }
     }
 
-    fn publish(&mut self, node: usize, view: std::sync::Arc<symbolon_core::state::View>) {
+    fn publish_view(&mut self, node: usize, view: std::sync::Arc<symbolon_core::state::View>) {
         let wall = self.nodes[node].now(self.at_ms).wall;
         let before = self.nodes[node].view.replace(view.clone());
         let before = before.unwrap_or_else(|| view.clone());
-        self.with_recorder(|recorder| recorder.published(node, &view));
+        self.with_recorder(|recorder| recorder.record_view(node, &view));
         let waiting = self.run.open.values_mut().filter(|open| open.node == node);
         waiting.for_each(|open| open.later.push(view.clone()));
         self.observe(node, &Observation::Published { before: &before, after: &view, wall });
@@ -295,11 +295,11 @@ impl CoreWorld<'_> {
     fn write(&mut self, node: usize, id: WriteId, batch: Vec<symbolon_core::replica::Row>) {
         let secrets = self.nodes[node].source.take_secrets();
         self.observe(node, &Observation::Secrets(&secrets));
-        self.with_recorder(|recorder| recorder.wrote(node, &batch));
+        self.with_recorder(|recorder| recorder.record_write(node, &batch));
         let observed = Batch::new(&batch, &self.nodes[node].keys, &self.nodes[node].crypto);
         self.observe(node, &Observation::Wrote(observed));
         self.nodes[node].disk.writes.push((id, batch));
-        self.commit(node);
+        self.begin_commit(node);
     }
 }
 

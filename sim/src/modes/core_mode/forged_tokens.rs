@@ -9,7 +9,7 @@ use symbolon_core::state::TokenKey;
 use crate::environment::crypto::sign_as;
 
 /// Makes forged variants of a valid token. Each comes with a few words that say how it was forged.
-pub(super) fn forgeries(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {
+pub(super) fn forge_variants(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {
     let JwsPublicKey::Es256(point) = &key.published.public else { return Vec::new() };
     let mut parts = token.split('.');
     let (Some(header), Some(claims), Some(signature)) = (parts.next(), parts.next(), parts.next()) else {

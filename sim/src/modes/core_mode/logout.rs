@@ -37,7 +37,7 @@ impl CoreWorld<'_> {
                 let (number, schedule) = (self.run.next_call_number(), task.schedule.clone());
                 let notify = move |replica: ReplicaClient| async move {
                     if !matches!(replica.request(NotifyApps { sid }).await, Ok(true)) {
-                        schedule.lock().unwrap_or_else(PoisonError::into_inner).note_failure(sid, now);
+                        schedule.lock().unwrap_or_else(PoisonError::into_inner).record_failure(sid, now);
                     }
                     Ok(CallResult::Done)
                 };

@@ -1,6 +1,6 @@
-//! Core mode: bare replicas on one heap of events, ordered by time and then by insertion. Sockets, disks, clocks
-//! and entropy are simulated from a seed. Nothing waits, and nothing is read from outside, so the same plan gives the
-//! same run.
+//! Core mode simulates replicas without their HTTP servers, using one event queue ordered by time and then by
+//! insertion. Sockets, disks, clocks and entropy are simulated from a seed. There is no real I/O or sleeping, so the
+//! same plan always produces the same run.
 
 mod cluster;
 mod envelope;
@@ -16,31 +16,35 @@ mod run;
 mod trace;
 
 pub(in crate::modes) use event_loop::frame_hash;
-pub use run::{inspect, play, run, run_with_check, run_with_history, run_with_mutant, run_with_outcome, watch};
+pub use run::{
+    inspect_plan, run, run_plan, run_with_check, run_with_history, run_with_mutant, run_with_observer,
+    run_with_outcome,
+};
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, StepAction};
 
 /// The cluster name in core mode.
-const CLUSTER: &str = "quick";
+const CLUSTER_NAME: &str = "quick";
 
 /// Returns the first part of a plan that core mode cannot run. This mode has no sockets, so it ignores the replica
 /// link setting and rejects the steps that need the link.
-pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
-    let needs_http = |verb: &StepAction| match verb {
+pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
+    let needs_http = |action: &StepAction| match action {
         StepAction::Errand(errand) => errand.task.needs_http(),
         StepAction::Perform(step) => step.operation().needs_http,
         _ => false,
     };
-    super::first_unsupported(plan, "core", |verb| {
-        !matches!(verb, StepAction::Traffic(_)) && !needs_http(verb) && !verb.needs_replica_link()
+    super::first_unsupported(plan, "core", |action| {
+        !matches!(action, StepAction::Traffic(_)) && !needs_http(action) && !action.needs_replica_link()
     })
 }
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    run_with_history as tell, run_with_mutant as run_planted, run_with_outcome as sense, unsupported as cannot,
+    find_unsupported as cannot, inspect_plan as inspect, run_plan as play, run_with_history as tell,
+    run_with_mutant as run_planted, run_with_observer as watch, run_with_outcome as sense,
 };
 #[doc(hidden)]
 pub use crate::active_mutant::ActiveMutant as Planted;

@@ -35,9 +35,12 @@ impl CoreWorld<'_> {
         }
         let hosts = &self.run.conditions.hosts;
         faults.span_ms += transfer_ms(hosts, (from, to), bytes);
-        faults.silent |= hosts[to].is_silent && self.cut.has((from, to));
-        let loss =
-            if self.cut.has((from, to)) { Some(LossReason::Cut) } else { faults.lost.then_some(LossReason::Weather) };
+        faults.silent |= hosts[to].is_silent && self.cut.has_fault((from, to));
+        let loss = if self.cut.has_fault((from, to)) {
+            Some(LossReason::Cut)
+        } else {
+            faults.lost.then_some(LossReason::Weather)
+        };
         (faults, loss)
     }
 
@@ -56,7 +59,7 @@ impl CoreWorld<'_> {
         let (faults, loss) = self.sample_faults(from, to, frame.len(), self.run.plan.weather.lost_requests);
         let at_ms = self.at_ms + faults.span_ms;
         if let Some(loss) = loss {
-            self.with_recorder(|recorder| recorder.lost(message, loss));
+            self.with_recorder(|recorder| recorder.record_loss(message, loss));
             if !faults.silent {
                 self.schedule(at_ms, WorldEvent::Reply { to: reply_to, outcome: Err(None), message: MAX_ENTRIES });
             }
@@ -71,9 +74,9 @@ impl CoreWorld<'_> {
                 WorldEvent::Request { from, to, bytes, name: Some(name), reply_to: None, message },
             );
         }
-        let corrupted = faults.damage(&mut frame);
+        let corrupted = faults.apply_corruption(&mut frame);
         if corrupted {
-            self.with_recorder(|recorder| recorder.corrupt(message));
+            self.with_recorder(|recorder| recorder.record_corruption(message));
         }
         let (bytes, name, reply_to) = (frame, (!corrupted).then_some(name), Some(reply_to));
         self.schedule(at_ms, WorldEvent::Request { from, to, bytes, name, reply_to, message });
@@ -87,16 +90,16 @@ impl CoreWorld<'_> {
     /// Records a frame that leaves with this time of sending. Returns its index in the history, and its hash.
     pub(super) fn register_send_at(&mut self, from: usize, to: usize, frame: &[u8], wall: Wall) -> (Index, u64) {
         let message = self.record_sent(from, to, frame, None);
-        self.trace.frame(self.at_ms, from, frame);
+        self.trace.record_frame(self.at_ms, from, frame);
         self.observe(from, &Observation::Sent(frame));
         let name = frame_hash(frame);
         self.observe(from, &Observation::Requested { name, wall });
-        self.capture(to, frame, message);
+        self.capture_frame(to, frame, message);
         (message, name)
     }
 
     /// Keeps a frame for replays, if the plan has any. It reuses the memory of the oldest one.
-    fn capture(&mut self, to: usize, frame: &[u8], message: Index) {
+    fn capture_frame(&mut self, to: usize, frame: &[u8], message: Index) {
         if !self.captures_frames {
             return;
         }
@@ -117,13 +120,13 @@ impl CoreWorld<'_> {
         reply_to: Option<ReplyTo>,
         message: Index,
     ) {
-        if self.clogged.has((from, to)) {
+        if self.clogged.has_fault((from, to)) {
             return self.delayed.push(((from, to), WorldEvent::Request { from, to, bytes, name, reply_to, message }));
         }
         let down = self.nodes[to].replica.is_none();
-        if down || self.cut.has((from, to)) {
+        if down || self.cut.has_fault((from, to)) {
             self.with_recorder(|recorder| {
-                recorder.lost(message, if down { LossReason::Down } else { LossReason::Cut })
+                recorder.record_loss(message, if down { LossReason::Down } else { LossReason::Cut })
             });
             if let Some(reply_to) = reply_to.filter(|_| !self.run.conditions.hosts[to].is_silent) {
                 self.schedule(
@@ -134,15 +137,15 @@ impl CoreWorld<'_> {
             return;
         }
         self.run.counts.delivered += 1;
-        self.with_recorder(|recorder| recorder.arrived(message));
+        self.with_recorder(|recorder| recorder.record_arrival(message));
         let call = self.next_call_id();
         self.open.insert(call, reply_to);
         self.handle_with_hash(to, Event::Frame { call, bytes }, name);
     }
 
-    pub(super) fn reply(&mut self, node: usize, call: CallId, outcome: Result<Vec<u8>, Reject>) {
+    pub(super) fn send_reply(&mut self, node: usize, call: CallId, outcome: Result<Vec<u8>, Reject>) {
         if let Ok(frame) = &outcome {
-            self.trace.frame(self.at_ms, node, frame);
+            self.trace.record_frame(self.at_ms, node, frame);
             self.observe(node, &Observation::Sent(frame));
         }
         let Some(Some(to)) = self.open.remove(&call) else {
@@ -156,14 +159,14 @@ impl CoreWorld<'_> {
         let (faults, loss) = self.sample_faults(node, to.node, bytes, self.run.plan.weather.lost_replies);
         let at_ms = self.at_ms + faults.span_ms;
         if let Some(loss) = loss {
-            self.with_recorder(|recorder| recorder.lost(message, loss));
+            self.with_recorder(|recorder| recorder.record_loss(message, loss));
         }
         let outcome = match outcome {
             _ if loss.is_some() && faults.silent => return,
             _ if loss.is_some() => Err(None),
             Ok(mut frame) => {
-                if faults.damage(&mut frame) {
-                    self.with_recorder(|recorder| recorder.corrupt(message));
+                if faults.apply_corruption(&mut frame) {
+                    self.with_recorder(|recorder| recorder.record_corruption(message));
                 }
                 Ok(frame)
             }
@@ -174,29 +177,29 @@ impl CoreWorld<'_> {
 
     pub(super) fn deliver_reply(&mut self, to: ReplyTo, outcome: Result<Vec<u8>, Option<Reject>>, message: Index) {
         if self.nodes[to.node].incarnation != to.incarnation {
-            return self.with_recorder(|recorder| recorder.lost(message, LossReason::Down));
+            return self.with_recorder(|recorder| recorder.record_loss(message, LossReason::Down));
         }
-        if self.clogged.has((to.from, to.node)) {
+        if self.clogged.has_fault((to.from, to.node)) {
             return self.delayed.push(((to.from, to.node), WorldEvent::Reply { to, outcome, message }));
         }
         let exchange = to.exchange;
-        let lost = self.cut.has((to.from, to.node));
+        let lost = self.cut.has_fault((to.from, to.node));
         match &outcome {
-            Ok(_) if lost => self.with_recorder(|recorder| recorder.lost(message, LossReason::Cut)),
-            Ok(_) => self.with_recorder(|recorder| recorder.arrived(message)),
+            Ok(_) if lost => self.with_recorder(|recorder| recorder.record_loss(message, LossReason::Cut)),
+            Ok(_) => self.with_recorder(|recorder| recorder.record_arrival(message)),
             Err(_) => {}
         }
         match outcome {
             Ok(bytes) if !lost => {
                 self.run.counts.delivered += 1;
-                self.handle(to.node, Event::Returned { exchange, bytes });
+                self.handle_event(to.node, Event::Returned { exchange, bytes });
             }
             Ok(_) | Err(None) => {
-                self.handle(to.node, Event::Failed { exchange, status: None, reason: None });
+                self.handle_event(to.node, Event::Failed { exchange, status: None, reason: None });
             }
             Err(Some(reject)) => {
                 let (status, reason) = (Some(reject.status()), Some(reject));
-                self.handle(to.node, Event::Failed { exchange, status, reason });
+                self.handle_event(to.node, Event::Failed { exchange, status, reason });
             }
         }
     }
@@ -204,7 +207,7 @@ impl CoreWorld<'_> {
     /// Releases, in order, the messages that waited on links which are no longer clogged.
     pub(super) fn release_delayed(&mut self) {
         for (link, event) in std::mem::take(&mut self.delayed) {
-            if self.clogged.has(link) {
+            if self.clogged.has_fault(link) {
                 self.delayed.push((link, event));
             } else {
                 self.schedule(self.at_ms + 1, event);

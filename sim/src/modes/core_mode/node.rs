@@ -55,10 +55,10 @@ pub(super) struct CoreDisk {
 
 impl CoreNode {
     pub(super) fn new(plan: &Plan, index: usize) -> CoreNode {
-        let source = Arc::new(SeededRandom::new(KeyedRng::of(plan.seed, 100).at(index as u64).word()));
-        let crypto = crypto::crypto(source.clone());
+        let source = Arc::new(SeededRandom::new(KeyedRng::new(plan.seed, 100).at(index as u64).to_u64()));
+        let crypto = crypto::fake_crypto(source.clone());
         CoreNode {
-            config: Arc::new(simulated::config(plan, index, super::CLUSTER, "https")),
+            config: Arc::new(simulated::node_config(plan, index, super::CLUSTER_NAME, "https")),
             keys: IdentityKeys::generate(&crypto),
             crypto,
             envelope: super::envelope::for_plan(plan),

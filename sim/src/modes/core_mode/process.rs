@@ -1,11 +1,11 @@
-//! Processes and their disks: commits, crashes, restarts and pauses. A commit writes everything that waits, as one
-//! group. After a crash, only a prefix of the pending writes is on the disk.
+//! Simulates node processes and their disks in core mode: commits, crashes, restarts and pauses. A commit writes all
+//! pending batches as one group. After a crash, only a prefix of the pending writes is on the disk.
 
 use std::sync::Arc;
 
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::replica::{BootError, Effects, Event, Replica};
-use symbolon_core::testkit::{self, Disk, pins};
+use symbolon_core::testkit::{self, Disk, disk_with_pins};
 use symbolon_engine::faults::CommitOutcome;
 
 use super::event_loop::{CoreWorld, WorldEvent};
@@ -14,7 +14,7 @@ use crate::checks::{DiskContinuity, Observation};
 use crate::environment;
 use crate::history::{HistoryEvent, WriteOutcome};
 use crate::modes::simulated;
-use crate::plan::{Start, StepAction};
+use crate::plan::{InitialMembership, StepAction};
 use crate::runner::{conditions, responses, scheduler};
 
 const DISK_STREAM: u64 = 200;
@@ -23,7 +23,7 @@ const BOOT_STREAM: u64 = 202;
 
 impl CoreWorld<'_> {
     /// Begins to commit all waiting writes, unless a commit is under way.
-    pub(super) fn commit(&mut self, node: usize) {
+    pub(super) fn begin_commit(&mut self, node: usize) {
         let rng = self.run.chance.at(DISK_STREAM).at(node as u64);
         let latency = self.run.plan.weather.commit;
         let Some(commit) = self.nodes[node].disk.writes.begin_commit(rng, (latency.min.ms(), latency.max.ms()))
@@ -33,7 +33,7 @@ impl CoreWorld<'_> {
         if self.mutant == Some(ActiveMutant::SendBeforeDurable) {
             let last = self.nodes[node].disk.writes.pending().last().map(|(id, _)| *id);
             if let Some(id) = last {
-                self.handle(node, Event::Written(id));
+                self.handle_event(node, Event::Written(id));
             }
         }
         self.schedule(self.at_ms + commit.duration_ms, WorldEvent::CommitDone { node, commit: commit.number });
@@ -46,19 +46,19 @@ impl CoreWorld<'_> {
                 self.nodes[node].disk.has_failed = true;
                 conditions::update(self);
                 self.with_recorder(|recorder| recorder.writes_failed(node));
-                return self.handle(node, Event::WriteFailed { reason: "planned".into() });
+                return self.handle_event(node, Event::WriteFailed { reason: "planned".into() });
             }
             None => return,
         };
         let last = batches.last().map(|(id, _)| *id);
-        batches.into_iter().for_each(|(_, batch)| self.persist(node, batch));
+        batches.into_iter().for_each(|(_, batch)| self.persist_batch(node, batch));
         if let Some(id) = last.filter(|_| self.mutant != Some(ActiveMutant::SendBeforeDurable)) {
-            self.handle(node, Event::Written(id));
+            self.handle_event(node, Event::Written(id));
         }
-        self.commit(node);
+        self.begin_commit(node);
     }
 
-    fn persist(&mut self, node: usize, batch: Vec<symbolon_core::replica::Row>) {
+    fn persist_batch(&mut self, node: usize, batch: Vec<symbolon_core::replica::Row>) {
         if self.mutant == Some(ActiveMutant::LoseWrites)
             && self.run.chance.at(DISK_STREAM).at(self.at_ms).permille(100)
         {
@@ -80,12 +80,12 @@ impl CoreWorld<'_> {
         host.disk.has_failed = false;
         host.incarnation += 1;
         let crash = host.disk.writes.crash(rng, 0); // Batches are atomic. The `tear-disk` step damages a stored row.
-        crash.kept.into_iter().for_each(|(_, batch)| self.persist(node, batch));
+        crash.kept.into_iter().for_each(|(_, batch)| self.persist_batch(node, batch));
         self.effects.retain(|(at, _, _)| *at != node);
         self.pending.retain(|_, pending| pending.node != node);
-        responses::cancel(self, node);
+        responses::cancel_calls(self, node);
         self.observe(node, &Observation::Ended);
-        self.with_recorder(|recorder| recorder.down(node));
+        self.with_recorder(|recorder| recorder.record_stop(node));
         self.down.insert(node);
     }
 
@@ -102,11 +102,11 @@ impl CoreWorld<'_> {
             return;
         }
         let host = &mut self.nodes[node];
-        host.clock.boot(self.run.conditions.hosts[node].boot_error_ms.take());
+        host.clock.reset_on_boot(self.run.conditions.hosts[node].boot_error_ms.take());
         host.incarnation += 1;
         let incarnation = host.incarnation;
         let rng = self.run.chance.at(BOOT_STREAM).at(node as u64).at(incarnation);
-        let Some((replica, effects)) = self.boot(node, environment::bytes(rng)) else {
+        let Some((replica, effects)) = self.boot_replica(node, environment::random_bytes(rng)) else {
             return;
         };
         let host = &mut self.nodes[node];
@@ -116,14 +116,14 @@ impl CoreWorld<'_> {
         host.replica = Some(replica);
         host.view = Some(view.clone());
         self.down.remove(&node);
-        self.with_recorder(|recorder| recorder.up(node, &view, continuity == DiskContinuity::Kept));
+        self.with_recorder(|recorder| recorder.record_start(node, &view, continuity == DiskContinuity::Kept));
         self.record_clock(node, false);
         self.observe(node, &Observation::Booted { view: &view, disk: continuity });
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
         self.apply_effects();
-        self.wake(node, self.at_ms);
+        self.schedule_tick(node, self.at_ms);
         self.start_logout_task(node);
-        if self.run.plan.start != Start::Strangers {
+        if self.run.plan.start != InitialMembership::Strangers {
             self.pin_peers(node);
         }
     }
@@ -131,17 +131,18 @@ impl CoreWorld<'_> {
     /// Writes the pins of all peers to the disk of every node.
     pub(super) fn preload_pins(&mut self) {
         for node in 0..self.nodes.len() {
-            self.nodes[node].disk.stored.rows = pins(self.peers_of(node).map(|other| self.peer(other)));
+            self.nodes[node].disk.stored.rows =
+                disk_with_pins(self.peers_to_pin(node).map(|other| self.peer_info(other)));
         }
     }
 
     /// Boots a replica. If a write was torn, the data is set aside, and the node comes back with nothing but its pinned
     /// peers.
-    fn boot(&mut self, node: usize, seed: [u8; 32]) -> Option<(Replica, Effects)> {
+    fn boot_replica(&mut self, node: usize, seed: [u8; 32]) -> Option<(Replica, Effects)> {
         let tears = self.run.plan.steps().any(|step| matches!(step.verb, StepAction::TearDisk(_)));
         loop {
             let host = &mut self.nodes[node];
-            let (now, recovered) = (host.now(self.at_ms), host.disk.stored.recovered());
+            let (now, recovered) = (host.now(self.at_ms), host.disk.stored.recovered_rows());
             let config = simulated::config_on_disk(&host.config, host.lacks_cluster_key);
             let envelope = host.envelope.clone();
             let (crypto, keys) = (host.crypto.clone(), host.keys.clone());
@@ -149,7 +150,7 @@ impl CoreWorld<'_> {
                 Ok(booted) => return Some(booted),
                 Err(BootError::Unsound | BootError::BadRow { .. }) if tears => {
                     self.with_recorder(|recorder| {
-                        recorder.answer(node, "the database is corrupt and is moved aside".into(), &[])
+                        recorder.record_result(node, "the database is corrupt and is moved aside".into(), &[])
                     });
                     let pins = self.nodes[node].disk.stored.replacement_rows(None);
                     self.replace_disk(node, pins.unwrap_or_default());
@@ -166,13 +167,13 @@ impl CoreWorld<'_> {
     pub(super) fn resume(&mut self, node: usize) {
         let waiting = self.nodes[node].paused.end_all();
         if waiting.is_some() {
-            self.with_recorder(|recorder| recorder.entry(Some(node), HistoryEvent::Resumed));
+            self.with_recorder(|recorder| recorder.add_entry(Some(node), HistoryEvent::Resumed));
         }
         for event in waiting.unwrap_or_default() {
-            self.handle(node, event);
+            self.handle_event(node, event);
         }
         self.nodes[node].tick_at = None;
-        self.wake(node, self.at_ms);
+        self.schedule_tick(node, self.at_ms);
     }
 
     /// Replaces the disk of a node whose process is down.
@@ -188,22 +189,22 @@ impl CoreWorld<'_> {
     pub(super) fn pin_peers(&mut self, node: usize) {
         let known = self.view(node).map(|view| view.pinned.clone()).unwrap_or_default();
         let is_new = |other: &usize| !known.contains_key(&self.nodes[*other].keys.node());
-        for other in self.peers_of(node).filter(is_new).collect::<Vec<_>>() {
-            let (number, question) = (self.run.next_call_number(), PinPeer(self.peer(other)));
+        for other in self.peers_to_pin(node).filter(is_new).collect::<Vec<_>>() {
+            let (number, question) = (self.run.next_call_number(), PinPeer(self.peer_info(other)));
             scheduler::register_call(self, number);
             self.spawn_request(node, number, Box::new(question));
         }
     }
 
-    fn peer(&self, node: usize) -> PeerInfo {
-        testkit::peer(&self.nodes[node].keys, &self.nodes[node].config)
+    fn peer_info(&self, node: usize) -> PeerInfo {
+        testkit::peer_info(&self.nodes[node].keys, &self.nodes[node].config)
     }
 
     /// The indices of the nodes that this node has to pin.
-    fn peers_of(&self, node: usize) -> impl Iterator<Item = usize> {
+    fn peers_to_pin(&self, node: usize) -> impl Iterator<Item = usize> {
         let all = self.mutant == Some(ActiveMutant::PinStrangers);
         let invited =
-            (0..self.nodes.len()).filter(move |other| *other != node && (all || self.run.plan.invites(*other)));
+            (0..self.nodes.len()).filter(move |other| *other != node && (all || self.run.plan.is_member(*other)));
         // A newcomer and the members learn of each other through the join, not from an operator.
         let invited =
             invited.filter(move |other| !self.run.plan.is_newcomer(node) && !self.run.plan.is_newcomer(*other));

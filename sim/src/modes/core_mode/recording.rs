@@ -19,11 +19,11 @@ impl CoreWorld<'_> {
     }
 
     pub(super) fn record_sent(&mut self, from: usize, to: usize, frame: &[u8], reply_to: Option<Index>) -> Index {
-        self.run.recorder.as_mut().map_or(MAX_ENTRIES, |recorder| recorder.sent(from, to, frame, reply_to))
+        self.run.recorder.as_mut().map_or(MAX_ENTRIES, |recorder| recorder.record_send(from, to, frame, reply_to))
     }
 
     pub(super) fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
-        self.run.recorder.as_mut().map_or(MAX_ENTRIES, |recorder| recorder.duplicate(message, to))
+        self.run.recorder.as_mut().map_or(MAX_ENTRIES, |recorder| recorder.record_duplicate(message, to))
     }
 
     pub(super) fn record_clock(&mut self, node: usize, jumped: bool) {
@@ -33,6 +33,6 @@ impl CoreWorld<'_> {
         };
         let wall = self.nodes[node].now(at_ms).wall.0;
         let offset_ms = wall as i64 - self.run.conditions.calendar_ms(at_ms) as i64;
-        recorder.clock(node, offset_ms, jumped);
+        recorder.record_clock(node, offset_ms, jumped);
     }
 }

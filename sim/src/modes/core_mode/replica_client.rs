@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use anyhow::Result;
 use symbolon_core::replica::{CallId, Event};
-use symbolon_core::request::{self, Actor, AnyAnswer, AnyQuestion, Outcome, Receipt, Unavailable, WorkResults};
+use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Outcome, Receipt, Unavailable, WorkResults};
 use symbolon_engine::faults::isolate;
 
 use super::event_loop::{CoreWorld, WorldEvent};
@@ -38,14 +38,14 @@ impl CoreWorld<'_> {
         self.poll_call(RunningCall { node, number, asker: client, cut: None, call });
     }
 
-    /// Asks one question, whose answer does not matter.
-    pub(super) fn spawn_request(&mut self, node: usize, number: u64, question: Box<dyn AnyQuestion>) {
+    /// Sends one request and ignores its response.
+    pub(super) fn spawn_request(&mut self, node: usize, number: u64, request: Box<dyn AnyQuestion>) {
         let ask =
-            |client: ReplicaClient| async move { Ok(client.request_any(question).await.map(|_| CallResult::Done)?) };
+            |client: ReplicaClient| async move { Ok(client.request_any(request).await.map(|_| CallResult::Done)?) };
         self.start_call(node, number, Box::new(move |client| Box::pin(ask(client))));
     }
 
-    /// Polls a call until it has its result, waits for the nodes to agree, or has a question for the replica.
+    /// Polls a call until it has its result, waits for convergence, or has a request for the replica.
     fn poll_call(&mut self, mut pending: RunningCall) {
         loop {
             let (node, host) = (pending.node, &self.nodes[pending.node]);
@@ -59,9 +59,9 @@ impl CoreWorld<'_> {
             let background = std::mem::take(&mut pending.asker.0.borrow_mut().background);
             let at_peer = std::mem::take(&mut pending.asker.0.borrow_mut().at_peer);
             for (to, questions) in [(node, background), ((node + 1) % self.nodes.len(), at_peer)] {
-                for question in questions {
+                for request in questions {
                     let number = self.run.next_call_number();
-                    self.spawn_request(to, number, question);
+                    self.spawn_request(to, number, request);
                 }
             }
             if let Poll::Ready(result) = result {
@@ -71,23 +71,24 @@ impl CoreWorld<'_> {
                 let after_ms = if has_rejoined { RECONNECT_MS } else { POLL_MS };
                 return self.schedule(self.at_ms + after_ms, WorldEvent::PollConvergence(pending));
             }
-            let question = pending.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
+            let request = pending.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
             let host = &self.nodes[node];
             let known = &WorkResults::default();
             let decided = host
                 .view
                 .as_ref()
-                .map(|state| question.decide_any(&request::Context { state, known, now, crypto: &host.crypto }));
-            if let Some(Outcome::Done { answer, changes }) = decided
+                .map(|state| request.decide_any(&request::Context { state, known, now, crypto: &host.crypto }));
+            if let Some(Outcome::Done { answer: response, changes }) = decided
                 && changes.is_empty()
             {
-                pending.asker.0.borrow_mut().answer = Some(Ok(answer));
+                pending.asker.0.borrow_mut().answer = Some(Ok(response));
                 continue;
             }
             let call = CallId(pending.number);
             self.pending.insert(call, pending);
             self.observe(node, &Observation::Asked(call));
-            return self.handle(node, Event::Ask { call, actor: Actor::Operator, question, concern: None });
+            return self
+                .handle_event(node, Event::Ask { call, actor: Actor::Operator, question: request, concern: None });
         }
     }
 
@@ -115,18 +116,18 @@ impl CoreWorld<'_> {
         }
     }
 
-    pub(super) fn answer(
+    pub(super) fn deliver_response(
         &mut self,
         node: usize,
         call: CallId,
-        answer: Result<AnyAnswer, Unavailable>,
+        response: Result<AnyResponse, Unavailable>,
         receipt: &Receipt,
     ) {
         if let Some(view) = self.nodes[node].view.clone() {
             self.observe(node, &Observation::Answered { call, changed: receipt.changed, view: &view });
         }
         if let Some(pending) = self.pending.remove(&call) {
-            pending.asker.0.borrow_mut().answer = Some(answer);
+            pending.asker.0.borrow_mut().answer = Some(response);
             self.poll_call(pending);
         }
     }

@@ -4,13 +4,13 @@ use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::CoreWorld;
 use super::node::CoreNode;
-use super::trace::Trace;
+use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
 use crate::model::LogicalOutcome;
-use crate::modes::{Step, simulated};
+use crate::modes::{TraceStep, simulated};
 use crate::plan::{Plan, StepAction};
-use crate::runner::Run;
+use crate::runner::RunState;
 use crate::runner::phases::{self, Verdict};
 
 pub fn run(plan: &Plan) -> Verdict {
@@ -18,34 +18,34 @@ pub fn run(plan: &Plan) -> Verdict {
 }
 
 pub fn run_with_mutant(plan: &Plan, mutant: Option<ActiveMutant>) -> Verdict {
-    play(plan, mutant, RunMode::Plain).0
+    run_plan(plan, mutant, RunMode::Plain).0
 }
 
 /// Runs a plan, and keeps its history.
 pub fn run_with_history(plan: &Plan) -> Verdict {
-    play(plan, None, RunMode::WithHistory).0
+    run_plan(plan, None, RunMode::WithHistory).0
 }
 
 /// Runs a plan with an optional mutant. Also returns the trace's steps, if they are recorded.
-pub fn play(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> (Verdict, Vec<Step>) {
+pub fn run_plan(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> (Verdict, Vec<TraceStep>) {
     let mut world = CoreWorld::new(plan, mutant, run_mode);
-    let verdict = finish(&mut world);
+    let verdict = run_to_verdict(&mut world);
     (verdict, world.trace.finish().1)
 }
 
 /// Runs a plan, perhaps reseeded, and records its history and details.
-pub fn inspect(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>) -> Verdict {
+pub fn inspect_plan(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>) -> Verdict {
     let mut world = CoreWorld::new(plan, mutant, reseed.map_or(RunMode::Plain, RunMode::Reseeded));
     world.start_recording();
     world.with_recorder(|recorder| recorder.record_details());
-    finish(&mut world)
+    run_to_verdict(&mut world)
 }
 
 /// Runs a plan, and also passes all observations to this additional check.
-pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
+pub fn run_with_observer(plan: &Plan, observer: &mut dyn Check) -> Verdict {
     let mut world = CoreWorld::new(plan, None, RunMode::Plain);
     world.observer = Some(observer);
-    finish(&mut world)
+    run_to_verdict(&mut world)
 }
 
 /// Runs a plan with an additional check and an optional mutant.
@@ -57,27 +57,27 @@ pub fn run_with_check(
 ) -> Verdict {
     let mut world = CoreWorld::new(plan, mutant, RunMode::Plain);
     world.run.checks.add(name, check);
-    finish(&mut world)
+    run_to_verdict(&mut world)
 }
 
 /// Runs a plan, and describes its result in the names of the plan.
 pub fn run_with_outcome(plan: &Plan) -> (Verdict, LogicalOutcome) {
     let mut world = CoreWorld::new(plan, None, RunMode::Plain);
-    let verdict = finish(&mut world);
+    let verdict = run_to_verdict(&mut world);
     (verdict, phases::logical_outcome(&world))
 }
 
-fn finish(world: &mut CoreWorld<'_>) -> Verdict {
+fn run_to_verdict(world: &mut CoreWorld<'_>) -> Verdict {
     let mutant = world.mutant;
-    let ended = phases::play(world, mutant);
+    let ended = phases::run_all_phases(world, mutant);
     let trace = world.trace.current_hash();
-    phases::verdict(&mut world.run, ended, trace)
+    phases::build_verdict(&mut world.run, ended, trace)
 }
 
 impl<'a> CoreWorld<'a> {
     fn new(plan: &'a Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> CoreWorld<'a> {
         let mut nodes: Vec<CoreNode> = (0..plan.nodes.len()).map(|index| CoreNode::new(plan, index)).collect();
-        let mut run = Run::new(plan);
+        let mut run = RunState::new(plan);
         let crypto = nodes[0].crypto.clone();
         let configs = nodes.iter_mut().map(|node| (node.keys.node(), &mut node.config));
         simulated::install_cluster_key(plan, &crypto, configs, &mut run.names);
@@ -91,7 +91,7 @@ impl<'a> CoreWorld<'a> {
             effects: Default::default(),
             is_applying: false,
             observer: None,
-            trace: Trace::new(run_mode == RunMode::Stepwise),
+            trace: RunTrace::new(run_mode == RunMode::Stepwise),
             cut: Default::default(),
             clogged: Default::default(),
             delayed: Default::default(),

@@ -4,51 +4,51 @@ use std::hash::{Hash as _, Hasher};
 
 use symbolon_core::replica::Fact;
 
-use crate::modes::Step;
+use crate::modes::TraceStep;
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
 /// other bytes.
 const FRAME_TAIL: usize = 64;
 
 /// The hash of a run, and its steps if they are recorded.
-pub(super) struct Trace {
+pub(super) struct RunTrace {
     hasher: BufferedHasher,
-    steps: Option<Vec<Step>>,
+    steps: Option<Vec<TraceStep>>,
 }
 
-impl Trace {
+impl RunTrace {
     /// Creates an empty trace. If `steps` is true, it also keeps a description of each step beside the hash.
-    pub(super) fn new(steps: bool) -> Trace {
-        Trace { hasher: BufferedHasher::default(), steps: steps.then(Vec::new) }
+    pub(super) fn new(steps: bool) -> RunTrace {
+        RunTrace { hasher: BufferedHasher::default(), steps: steps.then(Vec::new) }
     }
 
-    pub(super) fn fact(&mut self, at_ms: u64, node: usize, fact: &Fact) {
+    pub(super) fn record_fact(&mut self, at_ms: u64, node: usize, fact: &Fact) {
         (at_ms, node as u64, fact).hash(&mut self.hasher);
         if self.steps.is_some() {
-            self.step(at_ms, node, format!("{fact:?}"));
+            self.record_step(at_ms, node, format!("{fact:?}"));
         }
     }
 
-    pub(super) fn frame(&mut self, at_ms: u64, node: usize, frame: &[u8]) {
+    pub(super) fn record_frame(&mut self, at_ms: u64, node: usize, frame: &[u8]) {
         let tail = &frame[frame.len().saturating_sub(FRAME_TAIL)..];
         (at_ms, node as u64, tail).hash(&mut self.hasher);
         if self.steps.is_some() {
             let name = &blake3::hash(tail).to_hex()[..8];
-            self.step(at_ms, node, format!("sends frame {name} of {} bytes", frame.len()));
+            self.record_step(at_ms, node, format!("sends frame {name} of {} bytes", frame.len()));
         }
     }
 
-    fn step(&mut self, at_ms: u64, node: usize, what: String) {
+    fn record_step(&mut self, at_ms: u64, node: usize, what: String) {
         let hash = self.hasher.current_hash();
         let what = format!("{:>4}.{:03} n{} {what}", at_ms / 1000, at_ms % 1000, node + 1);
-        self.steps.get_or_insert_default().push(Step { what, hash });
+        self.steps.get_or_insert_default().push(TraceStep { what, hash });
     }
 
     pub(super) fn current_hash(&mut self) -> [u8; 32] {
         self.hasher.current_hash()
     }
 
-    pub(super) fn finish(mut self) -> ([u8; 32], Vec<Step>) {
+    pub(super) fn finish(mut self) -> ([u8; 32], Vec<TraceStep>) {
         (self.hasher.current_hash(), self.steps.unwrap_or_default())
     }
 }

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow, bail};
 
 use super::context::LiveContext;
 use super::disk;
-use super::network::Faults;
+use super::network::LiveLinkFaults;
 use super::node::{ClockTrust, READY_WITHIN};
 use crate::plan::{KeyedRng, Plan, Span, StepAction};
 use crate::runner::{FaultEnd, Nodes};
@@ -28,9 +28,9 @@ struct JobQueue {
 
 impl LiveContext {
     /// Applies an action to a node and returns a summary of the result.
-    pub(super) async fn act(self: &Arc<Self>, action: &StepAction, index: usize) -> Result<String> {
+    pub(super) async fn apply_action(self: &Arc<Self>, action: &StepAction, index: usize) -> Result<String> {
         let mut queue = JobQueue { stage: self.clone(), jobs: Vec::new(), ends_fault: false };
-        action.describe().action().act(&mut queue, index);
+        action.describe().action().apply(&mut queue, index);
         self.clone().run_jobs(queue.jobs).await
     }
 
@@ -90,20 +90,20 @@ impl JobQueue {
     where
         F: Future<Output = Result<String>> + Send + 'static,
     {
-        self.jobs.push(Box::new(|stage| Box::pin(job(stage))));
+        self.jobs.push(Box::new(|context| Box::pin(job(context))));
     }
 
-    fn change_links(&self, change: impl FnOnce(&mut Faults)) {
+    fn change_links(&self, change: impl FnOnce(&mut LiveLinkFaults)) {
         if let Some(network) = self.stage.network() {
-            network.change(change);
+            network.update_faults(change);
         }
     }
 
     /// Sends bytes to the gossip endpoint of a node.
     fn send(&mut self, to: usize, frame: Option<Vec<u8>>, must_fail: bool) {
-        self.enqueue(move |stage| async move {
+        self.enqueue(move |context| async move {
             let frame = frame.filter(|frame| !frame.is_empty()).context("no frame has been captured yet")?;
-            let status = stage.node(to).api.frame(Vec::new(), frame).await?.status;
+            let status = context.node(to).api.post_frame(Vec::new(), frame).await?.status;
             if must_fail && status.is_success() {
                 bail!("a forged frame was accepted with status {status}");
             }
@@ -118,10 +118,10 @@ impl Nodes for JobQueue {
     }
 
     fn schedule(&mut self, after: Span, end: FaultEnd) {
-        self.enqueue(move |stage| async move {
-            stage.spawn(move |stage| async move {
+        self.enqueue(move |context| async move {
+            context.spawn(move |context| async move {
                 tokio::time::sleep(after.0).await;
-                stage.end_fault(end).await;
+                context.end_fault(end).await;
             });
             Ok(String::new())
         });
@@ -133,7 +133,7 @@ impl Nodes for JobQueue {
     }
 
     fn chance(&self, node: usize) -> KeyedRng {
-        KeyedRng::of(self.stage.plan.seed, RNG_STREAM).at(node as u64).at(self.incarnation(node))
+        KeyedRng::new(self.stage.plan.seed, RNG_STREAM).at(node as u64).at(self.incarnation(node))
     }
 
     fn runs(&self, node: usize) -> bool {
@@ -150,31 +150,31 @@ impl Nodes for JobQueue {
     }
 
     fn kill(&mut self, node: usize) {
-        self.enqueue(move |stage| async move { stage.node(node).kill().await.map(|()| "SIGKILL".into()) });
+        self.enqueue(move |context| async move { context.node(node).kill().await.map(|()| "SIGKILL".into()) });
     }
 
     fn stop(&mut self, node: usize) {
-        self.enqueue(move |stage| async move { stage.node(node).stop().await.map(|()| "ended".into()) });
+        self.enqueue(move |context| async move { context.node(node).stop().await.map(|()| "ended".into()) });
     }
 
     fn start(&mut self, node: usize) {
         let ends_fault = self.ends_fault;
-        self.enqueue(move |stage| async move {
-            match ends_fault && !stage.state().full.contains(&node) {
-                true => stage.start_in_background(node),
-                false => stage.restart(node).await?,
+        self.enqueue(move |context| async move {
+            match ends_fault && !context.state().full.contains(&node) {
+                true => context.start_in_background(node),
+                false => context.restart(node).await?,
             }
             Ok("ready".into())
         });
     }
 
     fn pause(&mut self, node: usize) -> bool {
-        self.enqueue(move |stage| async move { stage.node(node).pause().await.map(|()| "SIGSTOP".into()) });
+        self.enqueue(move |context| async move { context.node(node).pause().await.map(|()| "SIGSTOP".into()) });
         true
     }
 
     fn resume(&mut self, node: usize) {
-        self.enqueue(move |stage| async move { stage.node(node).resume().await.map(|()| "SIGCONT".into()) });
+        self.enqueue(move |context| async move { context.node(node).resume().await.map(|()| "SIGCONT".into()) });
     }
 
     fn back_up(&mut self, node: usize, name: &str) {
@@ -193,57 +193,57 @@ impl Nodes for JobQueue {
         if copy.as_ref().is_some_and(|copy| !copy.exists()) {
             return false;
         }
-        self.enqueue(move |stage| async move {
+        self.enqueue(move |context| async move {
             let summary = if copy.is_some() { "older database restored" } else { "identity kept" };
             let change = |database: &std::path::Path| match copy {
                 Some(copy) => disk::restore(database, &copy),
                 None => disk::wipe(database),
             };
-            stage.change_disk(node, change).await.map(|()| summary.into())
+            context.change_disk(node, change).await.map(|()| summary.into())
         });
         true
     }
 
     fn tear_disk(&mut self, node: usize) {
         let rng = self.chance(node);
-        self.enqueue(move |stage| async move {
-            stage.change_disk(node, |database| disk::tear(database, rng)).await?;
+        self.enqueue(move |context| async move {
+            context.change_disk(node, |database| disk::tear_random_row(database, rng)).await?;
             Ok("one row truncated".into())
         });
     }
 
     fn slow_disk(&mut self, node: usize, by: Span) {
         let rng = self.chance(node);
-        self.enqueue(move |stage| async move {
-            let former = stage.state().slow.remove(&node);
+        self.enqueue(move |context| async move {
+            let former = context.state().slow.remove(&node);
             if let Some(former) = former {
                 former.end().await;
             }
             if by == Span::default() {
                 return Ok(String::new());
             }
-            let slowdown = disk::slow(stage.node(node).database(), by.0, rng);
-            stage.state().slow.insert(node, slowdown);
+            let slowdown = disk::slow_down_commits(context.node(node).database(), by.0, rng);
+            context.state().slow.insert(node, slowdown);
             Ok("another connection repeatedly locks the database".into())
         });
     }
 
     /// Makes the node's disk full, so that every commit fails. The disk has room again when the node is restarted.
     fn fail_disk(&mut self, node: usize, _fails: bool) {
-        self.enqueue(move |stage| async move {
-            disk::fill(&stage.node(node).database())?;
-            stage.state().full.insert(node);
+        self.enqueue(move |context| async move {
+            disk::simulate_full_disk(&context.node(node).database())?;
+            context.state().full.insert(node);
             Ok("all inserts fail".into())
         });
     }
 
     /// Restarts the node with `--accept-clock`.
     fn accept_clock(&mut self, node: usize) {
-        self.enqueue(move |stage| async move {
-            if stage.node(node).is_up() {
-                stage.node(node).stop().await?;
+        self.enqueue(move |context| async move {
+            if context.node(node).is_up() {
+                context.node(node).stop().await?;
             }
-            stage.start(node, ClockTrust::Accepted, READY_WITHIN).await?;
+            context.start(node, ClockTrust::Accepted, READY_WITHIN).await?;
             Ok("started with --accept-clock".into())
         });
     }
@@ -266,11 +266,11 @@ impl Nodes for JobQueue {
     }
 
     fn mend_all(&mut self) {
-        self.change_links(|faults| *faults = Faults::default());
+        self.change_links(|faults| *faults = LiveLinkFaults::default());
     }
 
     fn heard(&self, back: u64) -> Option<Vec<u8>> {
-        self.stage.network()?.old_frame(back)
+        self.stage.network()?.captured_frame(back)
     }
 
     fn replay(&mut self, to: usize, back: u64) {
@@ -283,10 +283,12 @@ impl Nodes for JobQueue {
     }
 
     fn pin_peers(&mut self, node: usize) {
-        self.enqueue(move |stage| async move {
-            let admin = stage.operator(node)?;
-            for other in (0..stage.plan.nodes.len()).filter(|other| *other != node && stage.plan.invites(*other)) {
-                stage.cluster.pin(node, &admin, other).await?;
+        self.enqueue(move |context| async move {
+            let admin = context.admin_session(node)?;
+            for other in
+                (0..context.plan.nodes.len()).filter(|other| *other != node && context.plan.is_member(*other))
+            {
+                context.cluster.pin_peer(node, &admin, other).await?;
             }
             Ok("ML-KEM-768 and P-256 keys pinned for each pair".into())
         });

@@ -16,7 +16,7 @@ use time::OffsetDateTime;
 use tokio_rustls::TlsAcceptor;
 
 /// Certificates are valid from this long ago, in case the clock of this machine is set back a little.
-const BACKDATED: Duration = Duration::from_secs(60);
+const BACKDATE_MARGIN: Duration = Duration::from_secs(60);
 const VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// The certificate files, and the CA certificate that clients trust.
@@ -45,12 +45,12 @@ impl Certificates {
 /// Creates the CA and the server certificate, and writes them to `dir`.
 pub(super) fn issue(dir: &Path) -> Result<Certificates> {
     let ca_key = KeyPair::generate().context("cannot generate a P-256 key")?;
-    let mut authority = params("Symbolon demo CA");
+    let mut authority = certificate_params("Symbolon demo CA");
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     let ca = authority.self_signed(&ca_key)?;
     let key = KeyPair::generate().context("cannot generate a P-256 key")?;
-    let mut server = params("Symbolon demo node");
+    let mut server = certificate_params("Symbolon demo node");
     server.subject_alt_names = CertificateParams::new(vec!["127.0.0.1".to_owned()])?.subject_alt_names;
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -68,10 +68,10 @@ pub(super) fn issue(dir: &Path) -> Result<Certificates> {
     Ok(files)
 }
 
-fn params(common_name: &str) -> CertificateParams {
+fn certificate_params(common_name: &str) -> CertificateParams {
     let now = OffsetDateTime::now_utc();
     let mut params = CertificateParams::default();
-    params.not_before = now - BACKDATED;
+    params.not_before = now - BACKDATE_MARGIN;
     params.not_after = now + VALIDITY;
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);

@@ -10,11 +10,11 @@ use tempfile::TempDir;
 use super::certificates::{self, Certificates};
 use super::config::{self, NodeLocation};
 pub use super::config::{PASSWORD, USER};
-use super::dial::{Trust, loopback};
+use super::dial::{TlsTrust, loopback_client};
 use super::network::Network;
 pub use super::node::{ClockTrust, LiveNode};
-use super::node::{Files, Program, READY_WITHIN};
-use super::ports::Ports;
+use super::node::{NodeFiles, NodeProgram, READY_WITHIN};
+use super::ports::PortSelection;
 use super::process::{self, Process};
 use super::proxy::Proxy;
 use crate::client::api::{Api, Session};
@@ -22,10 +22,10 @@ use crate::plan::{GossipSettings, TokenSettings};
 
 /// The nodes of a cluster, and how they are to run.
 #[derive(Clone, Debug)]
-pub struct Layout {
+pub struct ClusterLayout {
     pub names: Vec<String>,
     /// The ports on which the nodes listen.
-    pub ports: Ports,
+    pub ports: PortSelection,
     /// Whether nodes use TLS with this run's CA, or plain HTTP.
     pub tls: bool,
     /// Whether there is a proxy in front of each node, to which its peers connect.
@@ -52,12 +52,12 @@ pub struct Cluster {
 #[error("{0}")]
 pub struct NodeConfigError(pub String);
 
-impl Layout {
+impl ClusterLayout {
     /// Nodes `n1`, `n2`, … on free ports with TLS.
-    pub fn of(count: usize) -> Layout {
-        Layout {
+    pub fn with_nodes(count: usize) -> ClusterLayout {
+        ClusterLayout {
             names: (1..=count).map(|n| format!("n{n}")).collect(),
-            ports: Ports::Auto,
+            ports: PortSelection::Auto,
             tls: true,
             proxies: false,
             seed: 0,
@@ -74,32 +74,32 @@ impl Cluster {
     /// # Errors
     /// The node's binary is missing or refuses the settings ([`NodeConfigError`]), a port is in use, or a file cannot be
     /// written.
-    pub async fn lay_out(layout: &Layout) -> Result<Cluster> {
-        let program = Arc::new(Program { binary: process::node_binary()?, workers: layout.workers });
-        let ports = layout.ports.take(layout.names.len())?;
+    pub async fn create_files(layout: &ClusterLayout) -> Result<Cluster> {
+        let program = Arc::new(NodeProgram { binary: process::node_binary()?, workers: layout.workers });
+        let ports = layout.ports.find_free_ports(layout.names.len())?;
         let dir = tempfile::Builder::new().prefix("symbolon-").tempdir()?;
         let certificates = layout.tls.then(|| certificates::issue(dir.path())).transpose()?;
         let trust = match &certificates {
-            Some(files) => Trust::pinned(files.ca.clone())?,
-            None => Trust::plain(),
+            Some(files) => TlsTrust::pinned(files.ca.clone())?,
+            None => TlsTrust::plain(),
         };
         let network = layout.proxies.then(|| Arc::new(Network::new(layout.seed)));
-        config::write_private(&dir.path().join("users.toml"), &config::users()?)?;
+        config::write_private(&dir.path().join("users.toml"), &config::users_toml()?)?;
         let scheme = if layout.tls { "https" } else { "http" };
         let issuer = format!("{scheme}://127.0.0.1:{}", ports.first().context("the cluster has no nodes")?);
         let mut nodes = Vec::with_capacity(ports.len());
-        for (place, (name, port)) in layout.names.iter().zip(ports).enumerate() {
+        for (index, (name, port)) in layout.names.iter().zip(ports).enumerate() {
             let proxy = match &network {
                 Some(network) => {
                     let tls = certificates.as_ref().map(Certificates::acceptor).transpose()?;
-                    Some(Proxy::start(place, loopback(port, trust.clone()), tls, network.clone()).await?)
+                    Some(Proxy::start(index, loopback_client(port, trust.clone()), tls, network.clone()).await?)
                 }
                 None => None,
             };
             let reached_at = proxy.as_ref().map_or(port, Proxy::port);
-            let place = NodeLocation { dir: dir.path(), name, port, advertised_port: reached_at, issuer: &issuer };
-            let files = prepare(&place, layout, certificates.as_ref(), &program.binary)?;
-            let api = Api::new(loopback(port, trust.clone()));
+            let index = NodeLocation { dir: dir.path(), name, port, advertised_port: reached_at, issuer: &issuer };
+            let files = prepare_node(&index, layout, certificates.as_ref(), &program.binary)?;
+            let api = Api::new(loopback_client(port, trust.clone()));
             nodes.push(LiveNode::new(name, port, api, proxy, files, program.clone()));
         }
         Ok(Cluster { nodes, network, certificates, dir })
@@ -110,33 +110,35 @@ impl Cluster {
     /// # Errors
     /// A node ends, or is not ready in time; the error shows the end of its log.
     pub async fn start(&mut self) -> Result<()> {
-        self.start_some(&(0..self.nodes.len()).collect::<Vec<_>>()).await
+        self.start_nodes(&(0..self.nodes.len()).collect::<Vec<_>>()).await
     }
 
     /// Starts these nodes, and waits until they are ready.
-    pub async fn start_some(&self, indices: &[usize]) -> Result<()> {
-        for place in indices {
-            self.nodes[*place].launch(ClockTrust::Judged).await?;
+    pub async fn start_nodes(&self, indices: &[usize]) -> Result<()> {
+        for index in indices {
+            self.nodes[*index].launch(ClockTrust::Judged).await?;
         }
-        for place in indices {
-            self.ready(*place).await?;
+        for index in indices {
+            self.await_ready(*index).await?;
         }
         Ok(())
     }
 
     /// Waits until a node is ready, and registers its id with the network.
-    pub(super) async fn ready(&self, place: usize) -> Result<()> {
-        let node = &self.nodes[place];
+    pub(super) async fn await_ready(&self, index: usize) -> Result<()> {
+        let node = &self.nodes[index];
         node.wait_ready(READY_WITHIN).await?;
-        self.register_id(place).await
+        self.register_id(index).await
     }
 
     /// Registers the id of a node with the network. Until then, nothing that the node sends reaches its peers.
-    pub(super) async fn register_id(&self, place: usize) -> Result<()> {
+    pub(super) async fn register_id(&self, index: usize) -> Result<()> {
         if let Some(network) = &self.network {
-            let info = self.nodes[place].info().await?;
-            network
-                .admit(info["node_id"].as_str().context("the output of kem-info contains no node_id")?.into(), place);
+            let info = self.nodes[index].kem_info().await?;
+            network.register_node(
+                info["node_id"].as_str().context("the output of kem-info contains no node_id")?.into(),
+                index,
+            );
         }
         Ok(())
     }
@@ -146,7 +148,7 @@ impl Cluster {
     ///
     /// # Errors
     /// An endpoint of a node refuses.
-    pub async fn join(&self) -> Result<Vec<Session>> {
+    pub async fn bootstrap(&self) -> Result<Vec<Session>> {
         let mut sessions = Vec::with_capacity(self.nodes.len());
         let key = random_key()?;
         for node in &self.nodes {
@@ -154,17 +156,17 @@ impl Cluster {
             node.api.set_cluster_key(&session, &key).await?;
             sessions.push(session);
         }
-        for (place, session) in sessions.iter().enumerate() {
-            for other in (0..self.nodes.len()).filter(|other| *other != place) {
-                self.pin(place, session, other).await?;
+        for (index, session) in sessions.iter().enumerate() {
+            for other in (0..self.nodes.len()).filter(|other| *other != index) {
+                self.pin_peer(index, session, other).await?;
             }
         }
         Ok(sessions)
     }
 
-    /// Pins the keys and the address of node `other` on node `place`, in an administrator's session.
-    pub async fn pin(&self, place: usize, admin: &Session, other: usize) -> Result<()> {
-        self.nodes[place].api.seed(admin, self.nodes[other].info().await?).await
+    /// Pins the keys and the address of node `other` on the given node, in an administrator's session.
+    pub async fn pin_peer(&self, index: usize, admin: &Session, other: usize) -> Result<()> {
+        self.nodes[index].api.pin_peer(admin, self.nodes[other].kem_info().await?).await
     }
 
     /// The nodes, in the order of the layout.
@@ -188,28 +190,28 @@ impl Cluster {
     }
 
     /// Kills a node at once, as a power cut would.
-    pub async fn kill(&self, place: usize) -> Result<()> {
-        self.nodes[place].kill().await
+    pub async fn kill(&self, index: usize) -> Result<()> {
+        self.nodes[index].kill().await
     }
 
     /// Starts a node that is down, and waits until it is ready.
-    pub async fn restart(&self, place: usize) -> Result<()> {
-        if !self.nodes[place].launch(ClockTrust::Judged).await? {
-            bail!("{} is running; kill or stop it first", self.nodes[place].name);
+    pub async fn restart(&self, index: usize) -> Result<()> {
+        if !self.nodes[index].launch(ClockTrust::Judged).await? {
+            bail!("{} is running; kill or stop it first", self.nodes[index].name);
         }
-        self.ready(place).await
+        self.await_ready(index).await
     }
 
     /// Deletes the database of a node that is down; its identity stays.
-    pub async fn wipe_database(&self, place: usize) -> Result<()> {
-        self.nodes[place].while_down(super::disk::wipe).await
+    pub async fn wipe_database(&self, index: usize) -> Result<()> {
+        self.nodes[index].while_down(super::disk::wipe).await
     }
 
     /// Stops all running nodes, and waits until their processes have ended.
-    pub async fn end(&self) -> Result<()> {
+    pub async fn stop_all(&self) -> Result<()> {
         let mut stops = Vec::new();
         for node in &self.nodes {
-            stops.extend(node.take().await.map(|process| tokio::spawn(Process::stop(process))));
+            stops.extend(node.take_process().await.map(|process| tokio::spawn(Process::stop(process))));
         }
         for stop in stops {
             stop.await??;
@@ -218,26 +220,26 @@ impl Cluster {
     }
 
     /// The end of each node's log.
-    pub fn tails(&self) -> String {
-        self.nodes.iter().map(|node| format!("    {}\n{}", node.name, node.tail())).collect()
+    pub fn log_tails(&self) -> String {
+        self.nodes.iter().map(|node| format!("    {}\n{}", node.name, node.log_tail())).collect()
     }
 }
 
 /// Makes the identity and the configuration of a node, and has the node's binary validate them.
-fn prepare(
-    place: &NodeLocation<'_>,
-    layout: &Layout,
+fn prepare_node(
+    index: &NodeLocation<'_>,
+    layout: &ClusterLayout,
     certificates: Option<&Certificates>,
     binary: &Path,
-) -> Result<Files> {
-    let home = place.dir.join(place.name);
-    process::run(binary, &["init", path_str(&home)?, "--name", place.name])?;
-    let files = Files {
-        config: place.dir.join(format!("{}.toml", place.name)),
+) -> Result<NodeFiles> {
+    let home = index.dir.join(index.name);
+    process::run(binary, &["init", path_str(&home)?, "--name", index.name])?;
+    let files = NodeFiles {
+        config: index.dir.join(format!("{}.toml", index.name)),
         data: home.join("data"),
-        log: place.dir.join(format!("{}.log", place.name)),
+        log: index.dir.join(format!("{}.log", index.name)),
     };
-    config::write_private(&files.config, &config::node(place, layout, certificates)?)?;
+    config::write_private(&files.config, &config::node_toml(index, layout, certificates)?)?;
     process::run(binary, &["config", "check", "--config", path_str(&files.config)?])
         .map_err(|problem| NodeConfigError(format!("{problem:#}")))?;
     Ok(files)
@@ -256,4 +258,4 @@ pub(super) fn random_key() -> Result<[u8; 32]> {
 
 // Released names.
 #[doc(hidden)]
-pub use self::NodeConfigError as Misconfigured;
+pub use self::{ClusterLayout as Layout, NodeConfigError as Misconfigured};

@@ -10,7 +10,7 @@ use argon2::password_hash::PasswordHasher;
 use toml::{Table, Value};
 
 use super::certificates::Certificates;
-use super::cluster::{Layout, NodeConfigError};
+use super::cluster::{ClusterLayout, NodeConfigError};
 use crate::client::ADMINS;
 use crate::plan::Span;
 
@@ -32,80 +32,84 @@ pub(super) struct NodeLocation<'a> {
 }
 
 /// The configuration as TOML. Without certificates, the node speaks plain HTTP.
-pub(super) fn node(
+pub(super) fn node_toml(
     location: &NodeLocation<'_>,
-    layout: &Layout,
+    layout: &ClusterLayout,
     certificates: Option<&Certificates>,
 ) -> Result<String> {
-    let (Layout { gossip, tokens, .. }, home) = (layout, location.dir.join(location.name));
+    let (ClusterLayout { gossip, tokens, .. }, home) = (layout, location.dir.join(location.name));
     let scheme = if certificates.is_some() { "https" } else { "http" };
-    let ca = certificates.map(|files| path(&files.ca_file));
-    let tls = certificates.map(|files| [("cert", path(&files.cert_file)), ("key", path(&files.key_file))]);
+    let ca = certificates.map(|files| path_value(&files.ca_file));
+    let tls =
+        certificates.map(|files| [("cert", path_value(&files.cert_file)), ("key", path_value(&files.key_file))]);
     let sections = [
-        ("cluster", section([("name", "demo".into()), ("issuer", location.issuer.into())])),
+        ("cluster", toml_table([("name", "demo".into()), ("issuer", location.issuer.into())])),
         (
             "node",
-            section([
+            toml_table([
                 ("name", location.name.into()),
-                ("data_dir", path(&home.join("data"))),
-                ("identity_file", path(&home.join("identity.key"))),
+                ("data_dir", path_value(&home.join("data"))),
+                ("identity_file", path_value(&home.join("identity.key"))),
             ]),
         ),
         (
             "http",
-            section([
+            toml_table([
                 ("listen", format!("127.0.0.1:{}", location.port).into()),
                 ("address", format!("{scheme}://127.0.0.1:{}", location.advertised_port).into()),
                 ("plain", certificates.is_none().into()),
             ]),
         ),
-        ("tls", section(tls.into_iter().flatten())),
+        ("tls", toml_table(tls.into_iter().flatten())),
         (
             "gossip",
             optional_section([
                 ("ca", ca),
-                ("interval_ms", gossip.interval.map(ms)),
-                ("heartbeat_ms", gossip.heartbeat.map(ms)),
+                ("interval_ms", gossip.interval.map(milliseconds_value)),
+                ("heartbeat_ms", gossip.heartbeat.map(milliseconds_value)),
                 ("fanout", gossip.fanout.map(|fanout| Value::Integer(fanout as i64))),
-                ("round_timeout_ms", gossip.round_timeout.map(ms)),
-                ("max_clock_drift_ms", gossip.max_clock_drift.map(ms)),
-                ("remove_horizon_s", seconds("gossip.remove-horizon", gossip.remove_horizon)?),
+                ("round_timeout_ms", gossip.round_timeout.map(milliseconds_value)),
+                ("max_clock_drift_ms", gossip.max_clock_drift.map(milliseconds_value)),
+                ("remove_horizon_s", seconds_value("gossip.remove-horizon", gossip.remove_horizon)?),
             ]),
         ),
         (
             "tokens",
             optional_section([
-                ("access_ttl_s", seconds("tokens.access-ttl", tokens.access_ttl)?),
-                ("key_lifetime_s", seconds("tokens.key-lifetime", tokens.key_lifetime)?),
-                ("jwks_max_age_s", seconds("tokens.jwks-max-age", tokens.jwks_max_age)?),
+                ("access_ttl_s", seconds_value("tokens.access-ttl", tokens.access_ttl)?),
+                ("key_lifetime_s", seconds_value("tokens.key-lifetime", tokens.key_lifetime)?),
+                ("jwks_max_age_s", seconds_value("tokens.jwks-max-age", tokens.jwks_max_age)?),
                 ("codes", Some(Value::try_from(tokens.codes)?)),
             ]),
         ),
-        ("users", section([("file", path(&location.dir.join("users.toml"))), ("admin_group", ADMINS.into())])),
+        (
+            "users",
+            toml_table([("file", path_value(&location.dir.join("users.toml"))), ("admin_group", ADMINS.into())]),
+        ),
     ];
     let sections = sections.into_iter().filter(|(_, section)| !section.is_empty());
     Ok(toml::to_string(&sections.map(|(name, section)| (name.to_owned(), section.into())).collect::<Table>())?)
 }
 
-fn section(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Table {
+fn toml_table(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Table {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Builds a TOML section from the settings that have a value. The others are left out, and keep their defaults.
 fn optional_section(fields: impl IntoIterator<Item = (&'static str, Option<Value>)>) -> Table {
-    section(fields.into_iter().filter_map(|(name, value)| Some((name, value?))))
+    toml_table(fields.into_iter().filter_map(|(name, value)| Some((name, value?))))
 }
 
-fn path(path: &Path) -> Value {
+fn path_value(path: &Path) -> Value {
     path.to_string_lossy().into_owned().into()
 }
 
-fn ms(span: Span) -> Value {
+fn milliseconds_value(span: Span) -> Value {
     Value::Integer(span.ms() as i64)
 }
 
 /// A setting in whole seconds, because a node's configuration takes no fractions of them.
-fn seconds(key: &str, span: Option<Span>) -> Result<Option<Value>> {
+fn seconds_value(key: &str, span: Option<Span>) -> Result<Option<Value>> {
     match span {
         Some(span) if span.ms() % 1000 != 0 => {
             bail!(NodeConfigError(format!("{key} = \"{span}\": live mode requires whole seconds for this option")))
@@ -115,7 +119,7 @@ fn seconds(key: &str, span: Option<Span>) -> Result<Option<Value>> {
 }
 
 /// The users file: alice and the operator, both administrators with one password.
-pub(super) fn users() -> Result<String> {
+pub(super) fn users_toml() -> Result<String> {
     let mut salt = [0; 16];
     aws_lc_rs::rand::fill(&mut salt).map_err(|_| anyhow!("cannot read from the system's random number generator"))?;
     let hash = argon2::Argon2::default()

@@ -12,14 +12,14 @@ use tokio::task::JoinSet;
 
 use super::cluster::{Cluster, LiveNode, PASSWORD};
 use super::config::OPERATOR;
-use super::disk::{self, Slowdown};
-use super::expect::agreement;
-use super::network::{Faults, Network};
+use super::disk::{self, SlowDiskGuard};
+use super::expect::convergence_expectation;
+use super::network::{LiveLinkFaults, Network};
 use super::node::{ClockTrust, READY_WITHIN};
 use super::traffic::NodeTraffic;
 use crate::client::api::{Client, Session};
-use crate::plan::{NodeSelector, Plan, Span, Start, StepAction};
-use crate::runner::{Issued, NameBindings};
+use crate::plan::{InitialMembership, NodeSelector, Plan, Span, StepAction};
+use crate::runner::{IssuedCredential, NameBindings};
 
 /// How long a node may take to start. If its peers are away, it may have to wait for them as long as the run lasts.
 const START_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -28,28 +28,28 @@ pub(super) struct LiveContext {
     pub plan: Plan,
     pub cluster: Cluster,
     pub short: bool,
-    state: Mutex<State>,
+    state: Mutex<LiveState>,
     timers: Mutex<JoinSet<()>>,
 }
 
 #[derive(Default)]
-pub(super) struct State {
+pub(super) struct LiveState {
     pub names: NameBindings,
     /// The results of traffic, by node.
     pub traffic: Vec<NodeTraffic>,
     /// For each node, the last administrator who logged in there.
-    pub operators: BTreeMap<usize, Operator>,
+    pub operators: BTreeMap<usize, AdminLogin>,
     /// The pairs `(node, peer)` for which `peer` is already pinned on `node`.
     pinned: BTreeSet<(usize, usize)>,
     /// Nodes whose database was replaced since their administrator logged in.
     pub replaced: BTreeSet<usize>,
-    pub slow: BTreeMap<usize, Slowdown>,
+    pub slow: BTreeMap<usize, SlowDiskGuard>,
     pub full: BTreeSet<usize>,
 }
 
 /// An administrator of a node, with the password for another login.
 #[derive(Clone)]
-pub(super) struct Operator {
+pub(super) struct AdminLogin {
     pub user: String,
     pub password: String,
     pub session: Session,
@@ -58,7 +58,7 @@ pub(super) struct Operator {
 impl LiveContext {
     pub(super) fn new(plan: Plan, cluster: Cluster, short: bool) -> LiveContext {
         let traffic = vec![NodeTraffic::default(); plan.nodes.len()];
-        let state = Mutex::new(State { traffic, ..State::default() });
+        let state = Mutex::new(LiveState { traffic, ..LiveState::default() });
         LiveContext { plan, cluster, short, state, timers: Mutex::default() }
     }
 
@@ -67,20 +67,20 @@ impl LiveContext {
     pub(super) async fn start_cluster(&self) -> Result<String> {
         let all = 0..self.plan.nodes.len();
         let present: Vec<usize> = all.filter(|index| !self.plan.absent.contains(&self.plan.nodes[*index])).collect();
-        self.cluster.start_some(&present).await?;
-        let mut summary = format!("ready on 127.0.0.1:{}, one P-256 certificate", self.ports(&present));
-        if self.plan.start == Start::Cluster {
+        self.cluster.start_nodes(&present).await?;
+        let mut summary = format!("ready on 127.0.0.1:{}, one P-256 certificate", self.format_ports(&present));
+        if self.plan.start == InitialMembership::Cluster {
             for index in &present {
                 self.renew_admin_session(*index).await?;
             }
             for index in &present {
-                self.pin_for(*index).await?;
+                self.pin_mutually(*index).await?;
             }
-            let members: Vec<_> = present.into_iter().filter(|index| self.plan.invites(*index)).collect();
+            let members: Vec<_> = present.into_iter().filter(|index| self.plan.is_member(*index)).collect();
             if members.len() > 1 {
                 let names = members.iter().map(|index| self.plan.nodes[*index].clone()).collect();
-                let agreement = agreement(NodeSelector::Many(names), Span(READY_WITHIN));
-                self.expect(&agreement).await.context("the nodes did not form a cluster")?;
+                let agreement = convergence_expectation(NodeSelector::Many(names), Span(READY_WITHIN));
+                self.await_expectation(&agreement).await.context("the nodes did not form a cluster")?;
                 summary += ", all peers pinned, digests match";
             }
         }
@@ -90,7 +90,7 @@ impl LiveContext {
         Ok(summary)
     }
 
-    fn ports(&self, indices: &[usize]) -> String {
+    fn format_ports(&self, indices: &[usize]) -> String {
         indices.iter().map(|index| self.node(*index).port.to_string()).collect::<Vec<_>>().join(" ")
     }
 
@@ -107,11 +107,11 @@ impl LiveContext {
         self.cluster.register_id(index).await?;
         let is_known = self.state().operators.contains_key(&index);
         let is_new = self.state().replaced.remove(&index) || !is_known;
-        if is_new && (is_known || self.plan.start == Start::Cluster) {
+        if is_new && (is_known || self.plan.start == InitialMembership::Cluster) {
             self.renew_admin_session(index).await?;
         }
-        if self.plan.start == Start::Cluster {
-            self.pin_for(index).await?;
+        if self.plan.start == InitialMembership::Cluster {
+            self.pin_mutually(index).await?;
         }
         Ok(())
     }
@@ -128,18 +128,18 @@ impl LiveContext {
         let former = self.state().operators.get(&index).map(|of| (of.user.clone(), of.password.clone()));
         let (user, password) = former.unwrap_or_else(|| (OPERATOR.into(), PASSWORD.into()));
         let session = self.node(index).api.login(&user, &password).await?;
-        self.state().operators.insert(index, Operator { user, password, session });
+        self.state().operators.insert(index, AdminLogin { user, password, session });
         Ok(())
     }
 
     /// Discards a user's revoked admin sessions. If the plan starts with a cluster, the simulator's operator signs in
     /// to the running nodes instead.
     pub(super) async fn replace_admin(&self, user: &str) -> Result<()> {
-        let of_user = |(index, of): (&usize, &Operator)| (of.user == user).then_some(*index);
+        let of_user = |(index, of): (&usize, &AdminLogin)| (of.user == user).then_some(*index);
         let indices: Vec<usize> = self.state().operators.iter().filter_map(of_user).collect();
         for index in indices {
             self.state().operators.remove(&index);
-            if self.plan.start == Start::Cluster && self.node(index).is_up() {
+            if self.plan.start == InitialMembership::Cluster && self.node(index).is_up() {
                 self.renew_admin_session(index).await?;
             }
         }
@@ -148,15 +148,15 @@ impl LiveContext {
 
     /// Pins the other members on this node, and this node on the others. Pins that exist already, and pins on nodes
     /// that are down, are skipped.
-    async fn pin_for(&self, index: usize) -> Result<()> {
+    async fn pin_mutually(&self, index: usize) -> Result<()> {
         for other in (0..self.plan.nodes.len()).filter(|other| *other != index) {
             for (at, peer) in [(index, other), (other, index)] {
-                let is_wanted = self.plan.invites(peer) && !self.state().pinned.contains(&(at, peer));
+                let is_wanted = self.plan.is_member(peer) && !self.state().pinned.contains(&(at, peer));
                 if !is_wanted || !self.node(at).is_up() || self.node(peer).start_count() == 0 {
                     continue;
                 }
-                let Ok(admin) = self.operator(at) else { continue };
-                match self.cluster.pin(at, &admin, peer).await {
+                let Ok(admin) = self.admin_session(at) else { continue };
+                match self.cluster.pin_peer(at, &admin, peer).await {
                     Ok(()) => {
                         self.state().pinned.insert((at, peer));
                     }
@@ -172,17 +172,17 @@ impl LiveContext {
     /// Ends all faults. Nodes that do not heal stay isolated permanently.
     pub(super) async fn heal(self: &Arc<Self>) -> Result<String> {
         self.cancel_timers();
-        let survivors = self.survivors();
+        let survivors = self.converging_members();
         if let Some(network) = self.cluster.network() {
             let nodes = self.plan.nodes.len();
             network.clear_random_faults();
-            network.change(|faults| {
-                *faults = Faults::default();
+            network.update_faults(|faults| {
+                *faults = LiveLinkFaults::default();
                 let gone = (0..nodes).filter(|index| !self.plan.heals(*index));
                 gone.for_each(|index| faults.cut.add(&isolate(index, nodes)));
             });
         }
-        for index in (0..self.plan.nodes.len()).filter(|index| !self.plan.invites(*index)) {
+        for index in (0..self.plan.nodes.len()).filter(|index| !self.plan.is_member(*index)) {
             if self.node(index).is_up() {
                 self.node(index).kill().await?;
             }
@@ -206,9 +206,9 @@ impl LiveContext {
     }
 
     /// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
-    pub(super) fn survivors(&self) -> Vec<usize> {
+    pub(super) fn converging_members(&self) -> Vec<usize> {
         let survives = |index: &usize| {
-            self.plan.heals(*index) && self.plan.invites(*index) && self.node(*index).start_count() > 0
+            self.plan.heals(*index) && self.plan.is_member(*index) && self.node(*index).start_count() > 0
         };
         (0..self.plan.nodes.len()).filter(survives).collect()
     }
@@ -239,7 +239,7 @@ impl LiveContext {
         self.timers.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+    pub(super) fn state(&self) -> MutexGuard<'_, LiveState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -252,11 +252,11 @@ impl LiveContext {
         self.cluster.network()
     }
 
-    pub(super) fn resolve(&self, on: &NodeSelector) -> Result<Vec<usize>> {
+    pub(super) fn resolve_nodes(&self, on: &NodeSelector) -> Result<Vec<usize>> {
         on.resolve(&self.plan.nodes).map_err(|name| anyhow!("there is no node {name}"))
     }
 
-    pub(super) fn operator(&self, index: usize) -> Result<Session> {
+    pub(super) fn admin_session(&self, index: usize) -> Result<Session> {
         let state = self.state();
         let operator = state.operators.get(&index);
         let operator =
@@ -269,7 +269,7 @@ impl LiveContext {
         client.with_context(|| format!("the client {name} was never created"))
     }
 
-    pub(super) fn token(&self, name: &str) -> Result<Issued> {
+    pub(super) fn token(&self, name: &str) -> Result<IssuedCredential> {
         let token = self.state().names.tokens.get(name).cloned();
         token.with_context(|| format!("the token {name} was never issued"))
     }

@@ -8,20 +8,20 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::client::http::{ConnectFuture, Http, HttpConnector, handshake};
+use crate::client::http::{ConnectFuture, HttpClient, HttpConnector, handshake};
 
 /// The TLS settings of a client: either no TLS, or the one certificate authority that it trusts.
 #[derive(Clone)]
-pub struct Trust(Option<TlsConnector>);
+pub struct TlsTrust(Option<TlsConnector>);
 
-impl Trust {
+impl TlsTrust {
     /// Connects without TLS, for benchmarks on loopback.
-    pub fn plain() -> Trust {
-        Trust(None)
+    pub fn plain() -> TlsTrust {
+        TlsTrust(None)
     }
 
     /// Connects with TLS, and trusts only this certificate authority.
-    pub fn pinned(ca: CertificateDer<'static>) -> Result<Trust> {
+    pub fn pinned(ca: CertificateDer<'static>) -> Result<TlsTrust> {
         let mut roots = RootCertStore::empty();
         roots.add(ca)?;
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -29,21 +29,21 @@ impl Trust {
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
             .with_no_client_auth();
-        Ok(Trust(Some(TlsConnector::from(Arc::new(config)))))
+        Ok(TlsTrust(Some(TlsConnector::from(Arc::new(config)))))
     }
 }
 
 /// Creates an HTTP client for the server on this port of 127.0.0.1.
-pub fn loopback(port: u16, trust: Trust) -> Http {
-    Http::new(&format!("127.0.0.1:{port}"), Arc::new(Loopback { port, trust }))
+pub fn loopback_client(port: u16, trust: TlsTrust) -> HttpClient {
+    HttpClient::new(&format!("127.0.0.1:{port}"), Arc::new(LoopbackConnector { port, trust }))
 }
 
-struct Loopback {
+struct LoopbackConnector {
     port: u16,
-    trust: Trust,
+    trust: TlsTrust,
 }
 
-impl HttpConnector for Loopback {
+impl HttpConnector for LoopbackConnector {
     fn open(&self) -> ConnectFuture {
         let (port, trust) = (self.port, self.trust.clone());
         Box::pin(async move {
@@ -59,3 +59,7 @@ impl HttpConnector for Loopback {
         })
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{TlsTrust as Trust, loopback_client as loopback};

@@ -21,7 +21,7 @@ const LOCK_GAP: Duration = Duration::from_millis(150);
 const FILE_SUFFIXES: [&str; 3] = ["", "-wal", "-shm"];
 
 /// Makes a disk slow for as long as this guard exists.
-pub(super) struct Slowdown {
+pub(super) struct SlowDiskGuard {
     stop: Arc<AtomicBool>,
     locker: JoinHandle<()>,
 }
@@ -55,7 +55,7 @@ pub(super) fn wipe(database: &Path) -> Result<()> {
 }
 
 /// Cuts one random row in half, as if only a part of its page had reached the disk.
-pub(super) fn tear(database: &Path, rng: KeyedRng) -> Result<()> {
+pub(super) fn tear_random_row(database: &Path, rng: KeyedRng) -> Result<()> {
     let connection = open(database)?;
     let rows: u32 = connection.query_row("SELECT count(*) FROM cells", [], |row| row.get(0))?;
     if rows == 0 {
@@ -68,7 +68,7 @@ pub(super) fn tear(database: &Path, rng: KeyedRng) -> Result<()> {
 }
 
 /// Makes every commit fail, as on a full disk, until [`free_space`] is called.
-pub(super) fn fill(database: &Path) -> Result<()> {
+pub(super) fn simulate_full_disk(database: &Path) -> Result<()> {
     on_each_table(database, |table| {
         format!(
             "CREATE TRIGGER IF NOT EXISTS full_{table} BEFORE INSERT ON {table} \
@@ -77,13 +77,13 @@ pub(super) fn fill(database: &Path) -> Result<()> {
     })
 }
 
-/// Removes the triggers that [`fill`] installed, so that commits succeed again.
+/// Removes the triggers that [`simulate_full_disk`] installed, so that commits succeed again.
 pub(super) fn free_space(database: &Path) -> Result<()> {
     on_each_table(database, |table| format!("DROP TRIGGER IF EXISTS full_{table};"))
 }
 
 /// Locks the database again and again, each time for at most this long, so that commits have to wait.
-pub(super) fn slow(database: PathBuf, by: Duration, rng: KeyedRng) -> Slowdown {
+pub(super) fn slow_down_commits(database: PathBuf, by: Duration, rng: KeyedRng) -> SlowDiskGuard {
     let stop = Arc::<AtomicBool>::default();
     let stopped = stop.clone();
     let locker = tokio::task::spawn_blocking(move || {
@@ -101,10 +101,10 @@ pub(super) fn slow(database: PathBuf, by: Duration, rng: KeyedRng) -> Slowdown {
             std::thread::sleep(LOCK_GAP);
         }
     });
-    Slowdown { stop, locker }
+    SlowDiskGuard { stop, locker }
 }
 
-impl Slowdown {
+impl SlowDiskGuard {
     /// Ends the slowness, and waits until the database is no longer locked.
     pub(super) async fn end(mut self) {
         self.stop.store(true, Ordering::SeqCst);
@@ -113,7 +113,7 @@ impl Slowdown {
     }
 }
 
-impl Drop for Slowdown {
+impl Drop for SlowDiskGuard {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::SeqCst);
     }

@@ -11,20 +11,20 @@ use crate::plan::{Expect, NodeSelector, Presence, SessionLiveness, Span, TokenAc
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The result of asking one node once: the error says what is not as expected.
+/// The result of polling one node once. The error describes the mismatch.
 type PollResult = Result<(), String>;
 
 /// The expectation that these nodes hold the same state.
-pub(super) fn agreement(on: NodeSelector, within: Span) -> Expect {
+pub(super) fn convergence_expectation(on: NodeSelector, within: Span) -> Expect {
     Expect { within: Some(within), on, converged: Some(true), ..Expect::default() }
 }
 
 impl LiveContext {
     /// Waits until the expectation holds on every node. Returns how long that took, in words.
-    pub(super) async fn expect(&self, expect: &Expect) -> Result<String> {
+    pub(super) async fn await_expectation(&self, expect: &Expect) -> Result<String> {
         let begin = Instant::now();
         let within = expect.within.map_or(Duration::ZERO, |span| span.0);
-        let nodes = self.resolve(&expect.on)?;
+        let nodes = self.resolve_nodes(&expect.on)?;
         let mut met_after: Vec<Option<Duration>> = vec![None; nodes.len()];
         loop {
             let mut missing = None;
@@ -42,7 +42,7 @@ impl LiveContext {
             }
             match missing {
                 None => break,
-                Some(seen) if begin.elapsed() >= within => bail!("{seen}{}", after(within)),
+                Some(seen) if begin.elapsed() >= within => bail!("{seen}{}", timeout_suffix(within)),
                 Some(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
@@ -64,7 +64,7 @@ impl LiveContext {
     async fn try_poll_node(&self, expect: &Expect, index: usize) -> Result<PollResult> {
         let api = &self.node(index).api;
         if let Some(ready) = expect.ready {
-            match api.unready().await? {
+            match api.unready_reason().await? {
                 Some(why) if ready => return Ok(Err(why)),
                 None if !ready => return Ok(Err("ready".into())),
                 _ => {}
@@ -72,9 +72,9 @@ impl LiveContext {
         }
         if let Some(expected) = &expect.client {
             let id = self.client(&expected.id)?.id;
-            let found = api.client(&self.operator(index)?, &id).await?;
+            let found = api.client(&self.admin_session(index)?, &id).await?;
             if found.is_some() != (expected.is == Presence::Visible) {
-                return Ok(Err(presence(found.is_some())));
+                return Ok(Err(describe_presence(found.is_some())));
             }
             let name = found.as_ref().and_then(|found| found["client_name"].as_str());
             if expected.name.is_some() && expected.name.as_deref() != name {
@@ -82,13 +82,13 @@ impl LiveContext {
             }
         }
         if let Some(expected) = &expect.scope {
-            let found = api.member(&self.operator(index)?, "scopes", &expected.id).await?.is_some();
+            let found = api.get_collection_item(&self.admin_session(index)?, "scopes", &expected.id).await?.is_some();
             if found != (expected.is == Presence::Visible) {
-                return Ok(Err(presence(found)));
+                return Ok(Err(describe_presence(found)));
             }
         }
         if let Some(expected) = &expect.token {
-            let active = self.accepts(expected, index).await?;
+            let active = self.is_token_active(expected, index).await?;
             if active != (expected.is == TokenActivity::Active) {
                 return Ok(Err(format!("active: {active}")));
             }
@@ -104,14 +104,14 @@ impl LiveContext {
 
     /// Whether introspection says that a token is active. If the token's own client asks, but was deleted, the token is
     /// inactive.
-    async fn accepts(&self, expected: &TokenExpectation, index: usize) -> Result<bool> {
+    async fn is_token_active(&self, expected: &TokenExpectation, index: usize) -> Result<bool> {
         let api = &self.node(index).api;
         let token = self.token(&expected.id)?;
-        let owner = || self.state().names.owner(&expected.id).cloned().context("the token has no client");
+        let owner = || self.state().names.token_client(&expected.id).cloned().context("the token has no client");
         let by = expected.by.as_ref().map_or_else(owner, |by| self.client(by))?;
         match api.introspect(&by, &token.value).await {
             Err(error) if expected.by.is_none() && error.is::<StatusError>() => {
-                match api.client(&self.operator(index)?, &by.id).await? {
+                match api.client(&self.admin_session(index)?, &by.id).await? {
                     None => Ok(false),
                     Some(_) => Err(error),
                 }
@@ -133,10 +133,10 @@ impl LiveContext {
     }
 }
 
-fn presence(found: bool) -> String {
+fn describe_presence(found: bool) -> String {
     if found { "still present".into() } else { "not found".into() }
 }
 
-fn after(within: Duration) -> String {
+fn timeout_suffix(within: Duration) -> String {
     if within.is_zero() { String::new() } else { format!(", after {} s", within.as_secs_f32()) }
 }

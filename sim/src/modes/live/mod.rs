@@ -23,14 +23,14 @@ mod steps;
 mod support;
 mod traffic;
 
-pub use cluster::{Cluster, Layout};
-pub use ports::Ports;
+pub use cluster::{Cluster, ClusterLayout};
+pub use ports::PortSelection;
 pub use run::{ActOutcome, LiveRun};
-pub use support::unsupported;
+pub use support::find_unsupported;
 pub use traffic::{NodeTraffic, Progress, TrafficReport};
 
 // Released names.
 #[doc(hidden)]
-pub use self::{LiveRun as Live, unsupported as cannot};
+pub use self::{ClusterLayout as Layout, LiveRun as Live, PortSelection as Ports, find_unsupported as cannot};
 #[doc(hidden)]
 pub use crate::client::{api, http};

@@ -18,9 +18,9 @@ const LINK_STREAM: u64 = 300;
 const MAX_CAPTURED_FRAMES: usize = 48;
 
 /// A link from one node to another, by their indices in the plan.
-pub type Route = (usize, usize);
+pub type DirectedLink = (usize, usize);
 
-/// The network of a run, which all proxies ask.
+/// The network state of a run, which all proxies share.
 pub struct Network {
     rng: KeyedRng,
     begin: Instant,
@@ -30,7 +30,7 @@ pub struct Network {
 
 /// The faults of the links.
 #[derive(Default)]
-pub(super) struct Faults {
+pub(super) struct LiveLinkFaults {
     pub cut: LinkFaults,
     pub clogged: LinkFaults,
 }
@@ -40,11 +40,11 @@ struct NetworkState {
     /// The indices of the nodes, by the ids that they give in their requests.
     members: BTreeMap<String, usize>,
     profile: FaultProfile,
-    faults: Faults,
+    faults: LiveLinkFaults,
     /// Nodes to which requests are refused, though their own requests pass.
     inbound_blocked: BTreeSet<usize>,
     refused: u64,
-    sent: BTreeMap<Route, u64>,
+    sent: BTreeMap<DirectedLink, u64>,
     bandwidth: LinkQueues,
     frames: VecDeque<Vec<u8>>,
 }
@@ -54,7 +54,7 @@ impl Network {
     pub fn new(seed: u64) -> Network {
         let (changed, _) = watch::channel(());
         Network {
-            rng: KeyedRng::of(seed, 0).at(LINK_STREAM),
+            rng: KeyedRng::new(seed, 0).at(LINK_STREAM),
             begin: Instant::now(),
             state: Mutex::default(),
             changed,
@@ -62,13 +62,13 @@ impl Network {
     }
 
     /// Changes which links are cut or clogged.
-    pub(super) fn change(&self, change: impl FnOnce(&mut Faults)) {
+    pub(super) fn update_faults(&self, change: impl FnOnce(&mut LiveLinkFaults)) {
         change(&mut self.state().faults);
         self.changed.send_replace(());
     }
 
     /// Refuses all requests to a node, while its own requests and their replies pass.
-    pub fn shut(&self, node: usize) {
+    pub fn block_inbound(&self, node: usize) {
         self.state().inbound_blocked.insert(node);
     }
 
@@ -77,8 +77,8 @@ impl Network {
         self.state().inbound_blocked.remove(&node);
     }
 
-    /// The number of requests that were refused because a node was shut.
-    pub fn refused(&self) -> u64 {
+    /// The number of requests that were rejected because inbound traffic to their node was blocked.
+    pub fn blocked_request_count(&self) -> u64 {
         self.state().refused
     }
 
@@ -95,31 +95,31 @@ impl Network {
 
     /// A recorded frame for a replay, `back` frames before the latest one. If there are too few, the oldest is
     /// returned.
-    pub(super) fn old_frame(&self, back: u64) -> Option<Vec<u8>> {
+    pub(super) fn captured_frame(&self, back: u64) -> Option<Vec<u8>> {
         let state = self.state();
         let last = state.frames.len().checked_sub(1)?;
         state.frames.get(last.saturating_sub(usize::try_from(back).unwrap_or(last))).cloned()
     }
 
     /// Remembers which node has this id.
-    pub(super) fn admit(&self, id: String, node: usize) {
+    pub(super) fn register_node(&self, id: String, node: usize) {
         self.state().members.insert(id, node);
     }
 
     /// The node that has this id.
-    pub(super) fn member(&self, id: &str) -> Option<usize> {
+    pub(super) fn node_index(&self, id: &str) -> Option<usize> {
         self.state().members.get(id).copied()
     }
 
     /// Whether requests to this node are refused. It counts the refusals.
-    pub(super) fn refuses(&self, to: usize) -> bool {
+    pub(super) fn reject_if_blocked(&self, to: usize) -> bool {
         let mut state = self.state();
         let refuses = state.inbound_blocked.contains(&to);
         state.refused += u64::from(refuses);
         refuses
     }
 
-    pub(super) fn capture(&self, frame: &[u8]) {
+    pub(super) fn capture_frame(&self, frame: &[u8]) {
         let mut state = self.state();
         if state.frames.len() == MAX_CAPTURED_FRAMES {
             state.frames.pop_front();
@@ -128,16 +128,16 @@ impl Network {
     }
 
     /// Draws the delay and the faults for a request of this size on a link.
-    pub(super) fn request(&self, link: Route, bytes: usize) -> MessageFaults {
+    pub(super) fn sample_request_faults(&self, link: DirectedLink, bytes: usize) -> MessageFaults {
         self.sample_faults(link, bytes, |profile| profile.lost_requests)
     }
 
     /// Draws the delay and the faults for a reply of this size on a link.
-    pub(super) fn reply(&self, link: Route, bytes: usize) -> MessageFaults {
+    pub(super) fn sample_reply_faults(&self, link: DirectedLink, bytes: usize) -> MessageFaults {
         self.sample_faults(link, bytes, |profile| profile.lost_replies)
     }
 
-    fn sample_faults(&self, link: Route, bytes: usize, lost: fn(&FaultProfile) -> u64) -> MessageFaults {
+    fn sample_faults(&self, link: DirectedLink, bytes: usize, lost: fn(&FaultProfile) -> u64) -> MessageFaults {
         let mut state = self.state();
         let count = state.sent.entry(link).or_default();
         *count += 1;
@@ -149,15 +149,19 @@ impl Network {
     }
 
     /// Waits out the delay of a message, and any clog of its link. Returns false if the message is lost.
-    pub(super) async fn transmit(&self, link: Route, faults: &MessageFaults) -> bool {
+    pub(super) async fn transmit(&self, link: DirectedLink, faults: &MessageFaults) -> bool {
         tokio::time::sleep(Duration::from_millis(faults.span_ms)).await;
         // Changes are noticed from here on, so none is missed between the check and the wait.
         let mut changed = self.changed.subscribe();
-        while self.state().faults.clogged.has(link) && changed.changed().await.is_ok() {}
-        !faults.lost && !self.state().faults.cut.has(link)
+        while self.state().faults.clogged.has_fault(link) && changed.changed().await.is_ok() {}
+        !faults.lost && !self.state().faults.cut.has_fault(link)
     }
 
     fn state(&self) -> MutexGuard<'_, NetworkState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::DirectedLink as Route;

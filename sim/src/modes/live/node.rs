@@ -27,19 +27,19 @@ pub struct LiveNode {
     /// The number of times that the node was started.
     start_count: AtomicU64,
     info: OnceCell<serde_json::Value>,
-    files: Files,
-    program: Arc<Program>,
+    files: NodeFiles,
+    program: Arc<NodeProgram>,
     // Peers connect to this proxy, which ends with the node.
     _proxy: Option<Proxy>,
 }
 
-pub(super) struct Program {
+pub(super) struct NodeProgram {
     pub binary: PathBuf,
     /// The number of threads that serve requests; the node's default if absent.
     pub workers: Option<usize>,
 }
 
-pub(super) struct Files {
+pub(super) struct NodeFiles {
     pub config: PathBuf,
     pub data: PathBuf,
     pub log: PathBuf,
@@ -61,8 +61,8 @@ impl LiveNode {
         port: u16,
         api: Api,
         proxy: Option<Proxy>,
-        files: Files,
-        program: Arc<Program>,
+        files: NodeFiles,
+        program: Arc<NodeProgram>,
     ) -> LiveNode {
         LiveNode {
             name: name.into(),
@@ -106,14 +106,14 @@ impl LiveNode {
     /// Kills the node's process at once, as a power cut would.
     pub async fn kill(&self) -> Result<()> {
         let mut process = self.process.lock().await;
-        self.api.http().forget();
+        self.api.http().drop_idle_connections();
         process.take().with_context(|| self.down_error())?.kill().await
     }
 
     /// Asks the node's process to end, and waits until it has.
     pub async fn stop(&self) -> Result<()> {
         let mut process = self.process.lock().await;
-        self.api.http().forget();
+        self.api.http().drop_idle_connections();
         process.take().with_context(|| self.down_error())?.stop().await
     }
 
@@ -148,13 +148,13 @@ impl LiveNode {
         let begin = Instant::now();
         loop {
             self.ensure_running().await?;
-            let reason = match self.api.unready().await {
+            let reason = match self.api.unready_reason().await {
                 Ok(None) => return Ok(()),
                 Ok(Some(why)) => why,
                 Err(error) => format!("{error:#}"),
             };
             if begin.elapsed() >= within {
-                let (name, tail) = (&self.name, self.tail());
+                let (name, tail) = (&self.name, self.log_tail());
                 bail!("{name} is not ready after {} s ({reason}); last lines of its log:\n{tail}", within.as_secs());
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -163,12 +163,12 @@ impl LiveNode {
 
     /// The answer of `kem-info`: the node's public keys and its address. They never change, so it is asked for only
     /// once.
-    pub async fn info(&self) -> Result<&serde_json::Value> {
+    pub async fn kem_info(&self) -> Result<&serde_json::Value> {
         self.info.get_or_try_init(|| self.api.kem_info()).await
     }
 
-    pub fn tail(&self) -> String {
-        process::tail(&self.files.log)
+    pub fn log_tail(&self) -> String {
+        process::log_tail(&self.files.log)
     }
 
     /// The path of the node's database, whether or not the file exists.
@@ -191,15 +191,15 @@ impl LiveNode {
     async fn ensure_running(&self) -> Result<()> {
         let mut process = self.process.lock().await;
         let Some(running) = process.as_mut() else { bail!("{} was stopped while it was starting", self.name) };
-        if let Some(status) = running.ended() {
+        if let Some(status) = running.exit_status() {
             *process = None;
-            bail!("{} exited ({status}); last lines of its log:\n{}", self.name, self.tail());
+            bail!("{} exited ({status}); last lines of its log:\n{}", self.name, self.log_tail());
         }
         Ok(())
     }
 
     /// Takes the process away from this node, in order to end it.
-    pub(super) async fn take(&self) -> Option<Process> {
+    pub(super) async fn take_process(&self) -> Option<Process> {
         self.process.lock().await.take()
     }
 

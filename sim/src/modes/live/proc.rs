@@ -14,7 +14,7 @@ pub struct PortOwner {
 const TICKS_PER_S: u64 = 100;
 
 /// The process that listens on this TCP port, as far as this user may see.
-pub fn listener_of(port: u16) -> Option<PortOwner> {
+pub fn port_owner(port: u16) -> Option<PortOwner> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| listening_inode(table, port))?;
     let socket = format!("socket:[{inode}]");
     for entry in fs::read_dir("/proc").ok()?.flatten() {
@@ -23,7 +23,7 @@ pub fn listener_of(port: u16) -> Option<PortOwner> {
         let holds =
             |link: std::path::PathBuf| fs::read_link(link).is_ok_and(|target| target.as_os_str() == socket.as_str());
         if open.flatten().any(|link| holds(link.path())) {
-            return Some(PortOwner { pid, command: command(pid) });
+            return Some(PortOwner { pid, command: command_line(pid) });
         }
     }
     None
@@ -31,17 +31,17 @@ pub fn listener_of(port: u16) -> Option<PortOwner> {
 
 /// The inode of the socket that listens on `port`, from a table of /proc/net.
 fn listening_inode(table: &str, port: u16) -> Option<String> {
-    const LISTEN: &str = "0A";
+    const TCP_LISTEN_STATE: &str = "0A";
     let text = fs::read_to_string(table).ok()?;
     text.lines().skip(1).find_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let (_, hex) = fields.get(1)?.rsplit_once(':')?;
-        let found = u16::from_str_radix(hex, 16).ok()? == port && *fields.get(3)? == LISTEN;
+        let found = u16::from_str_radix(hex, 16).ok()? == port && *fields.get(3)? == TCP_LISTEN_STATE;
         found.then(|| fields.get(9).map(|inode| (*inode).to_owned())).flatten()
     })
 }
 
-fn command(pid: u32) -> String {
+fn command_line(pid: u32) -> String {
     let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let words: Vec<_> =
         bytes.split(|byte| *byte == 0).filter(|word| !word.is_empty()).map(String::from_utf8_lossy).collect();
@@ -49,7 +49,7 @@ fn command(pid: u32) -> String {
 }
 
 /// Processor time of the process so far, all threads, user and system.
-pub fn cpu(pid: u32) -> Option<Duration> {
+pub fn cpu_time(pid: u32) -> Option<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The command name may contain spaces and parentheses, so fields are counted after it. `state`, field 3, is first.
     let (_, fields) = stat.rsplit_once(") ")?;
@@ -59,16 +59,16 @@ pub fn cpu(pid: u32) -> Option<Duration> {
 }
 
 /// Resident memory of the process, in bytes.
-pub fn resident(pid: u32) -> Option<u64> {
-    memory(pid, "VmRSS:")
+pub fn resident_bytes(pid: u32) -> Option<u64> {
+    memory_field_bytes(pid, "VmRSS:")
 }
 
 /// The highest resident memory that the process has had, in bytes.
-pub fn peak_resident(pid: u32) -> Option<u64> {
-    memory(pid, "VmHWM:")
+pub fn peak_resident_bytes(pid: u32) -> Option<u64> {
+    memory_field_bytes(pid, "VmHWM:")
 }
 
-fn memory(pid: u32, field: &str) -> Option<u64> {
+fn memory_field_bytes(pid: u32, field: &str) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix(field))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
@@ -76,4 +76,7 @@ fn memory(pid: u32, field: &str) -> Option<u64> {
 
 // Released names.
 #[doc(hidden)]
-pub use self::PortOwner as Holder;
+pub use self::{
+    PortOwner as Holder, cpu_time as cpu, peak_resident_bytes as peak_resident, port_owner as listener_of,
+    resident_bytes as resident,
+};

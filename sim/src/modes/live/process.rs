@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
 /// How long a process may take to end when asked to; then it is killed.
-const GRACE: Duration = Duration::from_secs(5);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 /// The number of bytes at the end of a log that are read to show its last lines.
 const TAIL_BYTES: u64 = 8 << 10;
 /// The number of lines from the end of a log that an error shows.
@@ -54,7 +54,7 @@ impl Process {
     }
 
     /// The exit status, if the process has ended.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
@@ -66,22 +66,22 @@ impl Process {
     /// Asks the process to end, and kills it if it does not within the grace period.
     pub async fn stop(mut self) -> Result<()> {
         // A frozen process would not notice SIGTERM, so it gets SIGCONT first. Both fail if the process has ended.
-        let signalled = self.signal(Signal::CONT).and_then(|()| self.signal(Signal::TERM));
-        if signalled.is_ok() && tokio::time::timeout(GRACE, self.child.wait()).await.is_ok() {
+        let signalled = self.send_signal(Signal::CONT).and_then(|()| self.send_signal(Signal::TERM));
+        if signalled.is_ok() && tokio::time::timeout(SHUTDOWN_GRACE, self.child.wait()).await.is_ok() {
             return Ok(());
         }
         self.kill().await
     }
 
     pub fn pause(&self) -> Result<()> {
-        self.signal(Signal::STOP)
+        self.send_signal(Signal::STOP)
     }
 
     pub fn resume(&self) -> Result<()> {
-        self.signal(Signal::CONT)
+        self.send_signal(Signal::CONT)
     }
 
-    fn signal(&self, signal: Signal) -> Result<()> {
+    fn send_signal(&self, signal: Signal) -> Result<()> {
         // The child has no id any more once it was reaped, so the signal never reaches another process.
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
         let pid = pid.context("the process has exited")?;
@@ -104,7 +104,7 @@ pub fn run(program: &Path, arguments: &[&str]) -> Result<()> {
 }
 
 /// The last lines of a log, indented.
-pub fn tail(log: &Path) -> String {
+pub fn log_tail(log: &Path) -> String {
     let read = || -> std::io::Result<String> {
         let mut file = std::fs::File::open(log)?;
         let length = file.metadata()?.len();
@@ -131,3 +131,7 @@ pub fn node_binary() -> Result<PathBuf> {
         anyhow!("the `symbolon` binary is not in {dir}; build it with: cargo build -p symbolon-node{release}")
     })
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::log_tail as tail;

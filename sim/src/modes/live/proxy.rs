@@ -1,9 +1,10 @@
-//! A proxy in front of one node, at the address that its peers know. It terminates their TLS, asks the network what
-//! happens to each request and each reply, and speaks TLS to the node. It decides nothing.
+//! A fault-injecting proxy in front of one live node, at the address that its peers use. It terminates their TLS,
+//! applies the faults that the shared network state selects for each request and response, and connects to the node
+//! with TLS.
 //!
-//! All peers connect to the same address, so the proxy tells them apart by the id in the header of each request. The
-//! nodes of a run do not lie about it, and forged frames go to the node directly. In this way each direction of each
-//! link is cut, clogged and delayed exactly, as in core mode; connections stay open meanwhile.
+//! All peers connect to the same address, so the proxy identifies the sender by the ID in each request's header. That
+//! ID is reliable, because forged frames go to the node directly. Each direction of each link can therefore be cut,
+//! clogged and delayed separately, as in core mode, while connections stay open.
 
 use std::convert::Infallible;
 use std::net::Ipv4Addr;
@@ -25,9 +26,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
-use super::network::{Network, Route};
+use super::network::{DirectedLink, Network};
 use crate::client::api::FRAME;
-use crate::client::http::{Http, HttpRequest, Reply};
+use crate::client::http::{HttpClient, HttpRequest, Reply};
 
 /// The header with the id of the sender.
 const NODE_ID: &str = "x-symbolon-node-id";
@@ -42,9 +43,9 @@ pub struct Proxy {
     task: JoinHandle<()>,
 }
 
-struct Endpoint {
+struct ProxyTarget {
     to: usize,
-    node: Http,
+    node: HttpClient,
     network: Arc<Network>,
 }
 
@@ -72,14 +73,14 @@ impl Proxy {
     /// No port is free.
     pub(super) async fn start(
         to: usize,
-        node: Http,
+        node: HttpClient,
         tls: Option<TlsAcceptor>,
         network: Arc<Network>,
     ) -> Result<Proxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
-        let endpoint = Arc::new(Endpoint { to, node, network });
-        Ok(Proxy { port, task: tokio::spawn(accept(listener, tls, endpoint)) })
+        let endpoint = Arc::new(ProxyTarget { to, node, network });
+        Ok(Proxy { port, task: tokio::spawn(accept_connections(listener, tls, endpoint)) })
     }
 
     /// The port to which peers connect.
@@ -94,7 +95,7 @@ impl Drop for Proxy {
     }
 }
 
-async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, endpoint: Arc<Endpoint>) {
+async fn accept_connections(listener: TcpListener, tls: Option<TlsAcceptor>, endpoint: Arc<ProxyTarget>) {
     let mut open = JoinSet::new();
     loop {
         tokio::select! {
@@ -102,44 +103,44 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, endpoint: Arc<E
             Some(_) = open.join_next() => {}
             // An error here means a connection that is gone already, or a passing lack of file descriptors.
             accepted = listener.accept() => if let Ok((stream, _)) = accepted {
-                open.spawn(connection(stream, tls.clone(), endpoint.clone()));
+                open.spawn(handle_connection(stream, tls.clone(), endpoint.clone()));
             },
         }
     }
 }
 
-async fn connection(stream: TcpStream, tls: Option<TlsAcceptor>, endpoint: Arc<Endpoint>) {
+async fn handle_connection(stream: TcpStream, tls: Option<TlsAcceptor>, endpoint: Arc<ProxyTarget>) {
     // Setting `TCP_NODELAY` fails only if the connection is broken, which both ends notice themselves.
     let _ = stream.set_nodelay(true);
     match tls {
-        None => serve(stream, endpoint).await,
+        None => serve_http(stream, endpoint).await,
         Some(tls) => {
             if let Ok(Ok(stream)) = tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await {
-                serve(stream, endpoint).await;
+                serve_http(stream, endpoint).await;
             }
         }
     }
 }
 
-async fn serve(stream: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin, endpoint: Arc<Endpoint>) {
+async fn serve_http(stream: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin, endpoint: Arc<ProxyTarget>) {
     let service = service_fn(move |request| {
         let endpoint = endpoint.clone();
-        async move { Ok::<_, Infallible>(endpoint.answer(request).await) }
+        async move { Ok::<_, Infallible>(endpoint.handle_request(request).await) }
     });
     let _ = http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service).await;
 }
 
-impl Endpoint {
-    async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
-        let Ok(buffered) = BufferedRequest::read(request).await else { return lost() };
-        let Some(from) = self.network.member(&buffered.sender) else { return lost() };
-        if self.network.refuses(self.to) {
-            return lost();
+impl ProxyTarget {
+    async fn handle_request(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        let Ok(buffered) = BufferedRequest::read(request).await else { return lost_message_response() };
+        let Some(from) = self.network.node_index(&buffered.sender) else { return lost_message_response() };
+        if self.network.reject_if_blocked(self.to) {
+            return lost_message_response();
         }
         // The request has a task of its own, so that it arrives even if its sender stops waiting.
         match tokio::spawn(self.forward(from, buffered)).await {
             Ok(ProxyReply::Reply(response)) => response,
-            Ok(ProxyReply::Lost) | Err(_) => lost(),
+            Ok(ProxyReply::Lost) | Err(_) => lost_message_response(),
             Ok(ProxyReply::NoResponse) => std::future::pending().await,
         }
     }
@@ -147,10 +148,10 @@ impl Endpoint {
     /// Carries a request to the node, and the reply back.
     async fn forward(self: Arc<Self>, from: usize, mut buffered: BufferedRequest) -> ProxyReply {
         if buffered.method == Method::POST {
-            self.network.capture(&buffered.frame);
+            self.network.capture_frame(&buffered.frame);
         }
-        let (outbound, inbound): (Route, Route) = ((from, self.to), (self.to, from));
-        let faults = self.network.request(outbound, buffered.frame.len());
+        let (outbound, inbound): (DirectedLink, DirectedLink) = ((from, self.to), (self.to, from));
+        let faults = self.network.sample_request_faults(outbound, buffered.frame.len());
         if !self.network.transmit(outbound, &faults).await {
             return if faults.silent { ProxyReply::NoResponse } else { ProxyReply::Lost };
         }
@@ -162,18 +163,18 @@ impl Endpoint {
                 let _ = endpoint.node.send(&buffered.to_http()).await;
             });
         }
-        faults.damage(&mut buffered.frame);
+        faults.apply_corruption(&mut buffered.frame);
         let Ok(mut reply) = self.node.send(&buffered.to_http()).await else { return ProxyReply::Lost };
-        let faults = self.network.reply(inbound, reply.body.len());
+        let faults = self.network.sample_reply_faults(inbound, reply.body.len());
         if !self.network.transmit(inbound, &faults).await {
             return if faults.silent { ProxyReply::NoResponse } else { ProxyReply::Lost };
         }
         if reply.status.is_success() {
             let mut frame = reply.body.to_vec();
-            faults.damage(&mut frame);
+            faults.apply_corruption(&mut frame);
             reply.body = frame.into();
         }
-        ProxyReply::Reply(response(reply))
+        ProxyReply::Reply(to_response(reply))
     }
 }
 
@@ -205,7 +206,7 @@ impl BufferedRequest {
     }
 }
 
-fn response(reply: Reply) -> Response<Full<Bytes>> {
+fn to_response(reply: Reply) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(reply.body));
     *response.status_mut() = reply.status;
     if let Some(kind) = reply.headers.get(CONTENT_TYPE) {
@@ -216,7 +217,7 @@ fn response(reply: Reply) -> Response<Full<Bytes>> {
 
 /// The answer for a lost message, as a gateway gives it. If the connection broke instead, the sender would repeat the
 /// request at once, and lose it again.
-fn lost() -> Response<Full<Bytes>> {
+fn lost_message_response() -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::default());
     *response.status_mut() = StatusCode::BAD_GATEWAY;
     response

@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::task::JoinHandle;
 
-use super::cluster::{Cluster, Layout};
+use super::cluster::{Cluster, ClusterLayout};
 use super::context::LiveContext;
-use super::expect::agreement;
-use super::ports::Ports;
+use super::expect::convergence_expectation;
+use super::ports::PortSelection;
 use super::support;
 use super::traffic::{NodeTraffic, Progress};
 use crate::client::api::{Client, GossipStats, Session};
-use crate::plan::{Act, Expect, NodeSelector, Plan, PlanItem, Span, Start, Step};
+use crate::plan::{Expect, InitialMembership, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
 
 /// The nodes may take this much longer to agree after the heal, because the machine may be busy.
-const SLACK: Duration = Duration::from_secs(5);
+const CONVERGENCE_MARGIN: Duration = Duration::from_secs(5);
 
 /// A plan that is being run. When it is dropped, everything that it started ends.
 pub struct LiveRun {
@@ -55,23 +55,23 @@ impl LiveRun {
     /// # Errors
     /// A port is in use, a program is missing, a node refuses its settings
     /// ([`NodeConfigError`](super::cluster::NodeConfigError)), or a node does not come up.
-    pub async fn start(plan: &Plan, ports: Ports, short: bool) -> Result<(LiveRun, ActOutcome)> {
+    pub async fn start(plan: &Plan, ports: PortSelection, short: bool) -> Result<(LiveRun, ActOutcome)> {
         let begin = Instant::now();
-        let layout = Layout {
+        let layout = ClusterLayout {
             names: plan.nodes.clone(),
             ports,
             proxies: support::needs_network(plan),
             seed: plan.seed,
             gossip: plan.gossip,
             tokens: plan.tokens,
-            ..Layout::of(0)
+            ..ClusterLayout::with_nodes(0)
         };
-        let stage = Arc::new(LiveContext::new(plan.clone(), Cluster::lay_out(&layout).await?, short));
-        let mut live = LiveRun { stage, begin, previous: None, background: Vec::new() };
+        let context = Arc::new(LiveContext::new(plan.clone(), Cluster::create_files(&layout).await?, short));
+        let mut live = LiveRun { stage: context, begin, previous: None, background: Vec::new() };
         let saw = live.stage.start_cluster().await?;
         let title = match plan.start {
-            Start::Cluster | Start::Acquainted => "start as a cluster with empty databases",
-            Start::Strangers => "start with empty databases",
+            InitialMembership::Cluster | InitialMembership::Acquainted => "start as a cluster with empty databases",
+            InitialMembership::Strangers => "start with empty databases",
         };
         let outcome =
             ActOutcome { line: 0, on: "all".into(), title: title.into(), saw: Ok(saw), elapsed: begin.elapsed() };
@@ -81,7 +81,7 @@ impl LiveRun {
 
     /// Carries out one act of the plan. Returns the results of all acts that have ended meanwhile. Traffic reports to
     /// `progress`. If the act has to wait for another one, and that one fails, it is not begun.
-    pub async fn act(&mut self, act: &Act, progress: &dyn Progress) -> Vec<ActOutcome> {
+    pub async fn run_act(&mut self, act: &PlanEntry, progress: &dyn Progress) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
         if !matches!(&act.what, PlanItem::Step(Step { at: Some(_), .. })) {
             ended.extend(self.join_previous().await);
@@ -93,8 +93,8 @@ impl LiveRun {
             PlanItem::Step(step @ Step { at: Some(at), .. }) => {
                 tokio::time::sleep_until((self.begin + at.0).into()).await;
                 self.background.extend(self.previous.take());
-                let (stage, step, line) = (self.stage.clone(), step.clone(), act.line);
-                self.previous = Some(tokio::spawn(async move { stage.do_step(line, &step, &NoProgress).await }));
+                let (context, step, line) = (self.stage.clone(), step.clone(), act.line);
+                self.previous = Some(tokio::spawn(async move { context.do_step(line, &step, &NoProgress).await }));
             }
             PlanItem::Step(step) => ended.push(self.stage.do_step(act.line, step, progress).await),
             PlanItem::Expect(expect) => ended.push(self.stage.do_expect(act.line, expect).await),
@@ -119,7 +119,7 @@ impl LiveRun {
         tokio::time::sleep_until((self.begin + plan.until.0).into()).await;
         let begin = Instant::now();
         let healed = self.stage.heal().await.map_err(|error| format!("{error:#}"));
-        let survivors = self.stage.survivors();
+        let survivors = self.stage.converging_members();
         let on = match survivors.len() == plan.nodes.len() {
             true => NodeSelector::default(),
             false => NodeSelector::Many(survivors.iter().map(|index| plan.nodes[*index].clone()).collect()),
@@ -128,8 +128,8 @@ impl LiveRun {
         let title = "all faults end".into();
         ended.push(ActOutcome { line: 0, on: on.label(), title, saw: healed, elapsed: begin.elapsed() });
         if is_healed {
-            let within = Span(Duration::from_millis(plan.settle_ms()) + SLACK);
-            ended.push(self.stage.do_expect(0, &agreement(on, within)).await);
+            let within = Span(Duration::from_millis(plan.settle_ms()) + CONVERGENCE_MARGIN);
+            ended.push(self.stage.do_expect(0, &convergence_expectation(on, within)).await);
         }
         ended
     }
@@ -144,18 +144,18 @@ impl LiveRun {
     }
 
     /// The gossip counters of a node. They are all 0 if the node cannot be asked.
-    pub async fn gossip(&self, index: usize) -> GossipStats {
-        let Ok(admin) = self.operator(index) else { return GossipStats::default() };
+    pub async fn gossip_stats(&self, index: usize) -> GossipStats {
+        let Ok(admin) = self.admin_session(index) else { return GossipStats::default() };
         let stats = self.stage.node(index).api.stats(&admin).await;
-        stats.map(|stats| GossipStats::of(&stats)).unwrap_or_default()
+        stats.map(|stats| GossipStats::from_json(&stats)).unwrap_or_default()
     }
 
     /// The session of the last administrator who logged in at a node.
     ///
     /// # Errors
     /// No administrator has signed in to that node.
-    pub fn operator(&self, index: usize) -> Result<Session> {
-        self.stage.operator(index)
+    pub fn admin_session(&self, index: usize) -> Result<Session> {
+        self.stage.admin_session(index)
     }
 
     /// Any confidential client of the plan, for usage examples.
@@ -188,7 +188,7 @@ async fn join_step(task: JoinHandle<ActOutcome>) -> ActOutcome {
 impl LiveContext {
     async fn do_step(self: &Arc<Self>, line: usize, step: &Step, progress: &dyn Progress) -> ActOutcome {
         let begin = Instant::now();
-        let saw = match self.step(step, progress).await {
+        let saw = match self.execute_step(step, progress).await {
             Err(error) if step.refused => Ok(format!("rejected as expected: {error:#}")),
             Ok(_) if step.refused => Err("the step succeeded, but was expected to be rejected".into()),
             Err(error) if self.plan.forgiving => Ok(format!("skipped: {error:#}")),
@@ -199,7 +199,7 @@ impl LiveContext {
 
     async fn do_expect(&self, line: usize, expect: &Expect) -> ActOutcome {
         let begin = Instant::now();
-        let saw = self.expect(expect).await.map_err(|error| format!("{error:#}"));
+        let saw = self.await_expectation(expect).await.map_err(|error| format!("{error:#}"));
         ActOutcome { line, on: expect.on.label(), title: expect.title(), saw, elapsed: begin.elapsed() }
     }
 }

@@ -5,25 +5,25 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 
 use super::cluster::random_key;
-use super::context::{LiveContext, Operator};
+use super::context::{AdminLogin, LiveContext};
 use super::traffic::{self, Progress};
 use crate::client::CallResult;
 use crate::plan::action::{ActionKind, Login, Traffic};
 use crate::plan::{Step, StepAction};
 
 impl LiveContext {
-    pub(super) async fn step(self: &Arc<Self>, step: &Step, progress: &dyn Progress) -> Result<String> {
+    pub(super) async fn execute_step(self: &Arc<Self>, step: &Step, progress: &dyn Progress) -> Result<String> {
         if let Some(why) = super::support::unsupported_reason(&step.verb) {
             bail!("{why}");
         }
-        let indices = self.resolve(&step.on)?;
+        let indices = self.resolve_nodes(&step.on)?;
         match &step.verb {
             StepAction::Traffic(traffic) => return self.traffic_step(traffic, &indices, progress).await,
             StepAction::Wait(wait) => {
                 tokio::time::sleep(wait.span.0).await;
                 return Ok(String::new());
             }
-            once if once.describe().action().is_once => return self.act(once, 0).await,
+            once if once.describe().action().is_once => return self.apply_action(once, 0).await,
             _ => {}
         }
         let mut summaries = Vec::new();
@@ -31,7 +31,7 @@ impl LiveContext {
             let seen = match step.verb.kind() {
                 ActionKind::Request => self.send_call(&step.verb, index).await,
                 ActionKind::Command | ActionKind::Care | ActionKind::Fault | ActionKind::Lie => {
-                    self.act(&step.verb, index).await
+                    self.apply_action(&step.verb, index).await
                 }
             };
             let seen = seen.with_context(|| self.node(index).name.clone())?;
@@ -46,7 +46,7 @@ impl LiveContext {
     async fn send_call(&self, action: &StepAction, index: usize) -> Result<String> {
         match action {
             StepAction::CreateClients(create) => {
-                for one in create.each() {
+                for one in create.individual_steps() {
                     Box::pin(self.send_call(&one.into(), index)).await?;
                 }
                 return Ok(format!("{} created", create.count));
@@ -56,7 +56,7 @@ impl LiveContext {
                 self.state().names.keys.entry(set.key.clone()).or_insert(fresh);
             }
             StepAction::WithdrawKey(withdraw) => {
-                let signer = self.signer(&withdraw.of).await?;
+                let signer = self.active_signing_kid(&withdraw.of).await?;
                 self.state().names.signer = Some(signer);
             }
             _ => {}
@@ -65,8 +65,8 @@ impl LiveContext {
             .describe()
             .ask(&self.state().names)
             .context("the step refers to an object that no earlier step created")?;
-        let (call, _, requests, bind_names) = ask.parts();
-        let admin = if requests.need_admin() { Some(self.operator(index)?) } else { None };
+        let (call, _, requests, bind_names) = ask.into_parts();
+        let admin = if requests.need_admin() { Some(self.admin_session(index)?) } else { None };
         let result = requests.send(&self.node(index).api, admin.as_ref()).await?;
         bind_names(&mut self.state().names, &result);
         // The plan may end any session that it names, so the world acts only in sessions without a name.
@@ -74,7 +74,7 @@ impl LiveContext {
             && session.admin
         {
             let (user, password) = (login.user.clone(), crate::plan::action::sent_password(&login.password));
-            self.state().operators.insert(index, Operator { user, password, session: session.clone() });
+            self.state().operators.insert(index, AdminLogin { user, password, session: session.clone() });
         }
         if let Some(user) = call.ends_sessions_of() {
             self.replace_admin(user).await?;
@@ -86,9 +86,9 @@ impl LiveContext {
     }
 
     /// Asks the named node for the `kid` of its active signing key.
-    async fn signer(&self, name: &str) -> Result<String> {
-        let signer = self.plan.place(name).with_context(|| format!("there is no node {name}"))?;
-        let stats = self.node(signer).api.stats(&self.operator(signer)?).await?;
+    async fn active_signing_kid(&self, name: &str) -> Result<String> {
+        let signer = self.plan.node_index(name).with_context(|| format!("there is no node {name}"))?;
+        let stats = self.node(signer).api.stats(&self.admin_session(signer)?).await?;
         let kid =
             stats["active_signing_kid"].as_str().with_context(|| format!("{name} has no active signing key"))?;
         Ok(kid.to_owned())
@@ -97,10 +97,10 @@ impl LiveContext {
     async fn traffic_step(&self, traffic: &Traffic, indices: &[usize], progress: &dyn Progress) -> Result<String> {
         let clients = traffic.clients.iter().map(|name| self.client(name)).collect::<Result<Vec<_>>>()?;
         let apis: Vec<_> = indices.iter().map(|index| self.node(*index).api.clone()).collect();
-        let seen = traffic::drive(traffic, traffic.lasts(self.short).0, apis, clients, progress).await;
+        let seen = traffic::run_traffic(traffic, traffic.duration(self.short).0, apis, clients, progress).await;
         for (index, seen) in indices.iter().zip(&seen.nodes) {
-            self.state().traffic[*index].add(seen);
+            self.state().traffic[*index].merge(seen);
         }
-        seen.verdict()
+        seen.summarize()
     }
 }

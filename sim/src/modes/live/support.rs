@@ -1,15 +1,15 @@
 //! Detects the parts of a plan that live mode cannot run.
 
 use crate::modes::UnsupportedPlan;
-use crate::plan::{FaultProfile, LinkSetting, Plan, PlanItem, Range, Start, StepAction};
+use crate::plan::{DurationRange, FaultProfile, InitialMembership, LinkSetting, Plan, PlanItem, StepAction};
 use crate::runner::actions::REAL_CLOCKS;
 
 /// Returns the first unsupported part of a plan. In a lenient plan, unsupported steps are skipped at run time
 /// instead.
-pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
+pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     let head = [
         (
-            plan.start == Start::Acquainted,
+            plan.start == InitialMembership::Acquainted,
             "`start = \"acquainted\"`: live nodes cannot start with their peers already pinned; use a simulated mode"
                 .to_owned(),
         ),
@@ -55,7 +55,7 @@ pub(super) fn unsupported_reason(action: &StepAction) -> Option<String> {
 /// Whether the plan has network faults, and so needs a proxy in front of each node.
 pub(super) fn needs_network(plan: &Plan) -> bool {
     // The time of commits does not matter: here they take as long as the disk takes.
-    let profile = FaultProfile { commit: Range::default(), ..plan.weather };
+    let profile = FaultProfile { commit: DurationRange::default(), ..plan.weather };
     let disturbs = |action: &StepAction| {
         matches!(
             action,

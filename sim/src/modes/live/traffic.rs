@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use crate::client::api::{Api, Client};
-use crate::numbers::thousands;
+use crate::numbers::format_thousands;
 use crate::plan::action::Traffic;
 
 /// The time between two reports of progress.
@@ -37,13 +37,13 @@ pub struct TrafficReport {
 }
 
 #[derive(Default)]
-struct Counters {
+struct TrafficCounters {
     requests: AtomicU64,
     failures: AtomicU64,
 }
 
 /// Runs the loops of a traffic step for this long.
-pub(super) async fn drive(
+pub(super) async fn run_traffic(
     traffic: &Traffic,
     duration: Duration,
     apis: Vec<Api>,
@@ -51,7 +51,7 @@ pub(super) async fn drive(
     progress: &dyn Progress,
 ) -> TrafficReport {
     let begin = Instant::now();
-    let counters = Arc::<Counters>::default();
+    let counters = Arc::<TrafficCounters>::default();
     let (apis, clients) = (Arc::new(apis), Arc::new(clients));
     let gap = traffic.gap.map(|span| span.0);
     let mut loops = tokio::task::JoinSet::new();
@@ -61,7 +61,7 @@ pub(super) async fn drive(
             let mut stats = vec![NodeTraffic::default(); apis.len()];
             let mut turn = first;
             while begin.elapsed() < duration {
-                round(turn, &apis, &clients, &mut stats, &counters).await;
+                issue_and_introspect(turn, &apis, &clients, &mut stats, &counters).await;
                 turn += 1;
                 if let Some(gap) = gap {
                     tokio::time::sleep(gap).await;
@@ -76,7 +76,7 @@ pub(super) async fn drive(
         tokio::select! {
             biased;
             done = loops.join_next() => match done {
-                Some(Ok(stats)) => nodes.iter_mut().zip(&stats).for_each(|(node, stats)| node.add(stats)),
+                Some(Ok(stats)) => nodes.iter_mut().zip(&stats).for_each(|(node, stats)| node.merge(stats)),
                 Some(Err(panic)) => std::panic::resume_unwind(panic.into_panic()),
                 None => break,
             },
@@ -91,13 +91,19 @@ pub(super) async fn drive(
 
 /// Gets a token from one node, and introspects it on the next. The client changes less often than the node, so that all
 /// pairs occur.
-async fn round(turn: usize, apis: &[Api], clients: &[Client], stats: &mut [NodeTraffic], counters: &Counters) {
+async fn issue_and_introspect(
+    turn: usize,
+    apis: &[Api],
+    clients: &[Client],
+    stats: &mut [NodeTraffic],
+    counters: &TrafficCounters,
+) {
     let (issuer, reader) = (turn % apis.len(), (turn + 1) % apis.len());
     let client = &clients[turn / apis.len() % clients.len()];
     let begin = Instant::now();
-    let token = apis[issuer].token(client, None).await;
+    let token = apis[issuer].request_client_token(client, None).await;
     let elapsed = begin.elapsed();
-    stats[issuer].count(elapsed, counters, token.as_ref().err().map(|error| format!("token: {error:#}")));
+    stats[issuer].record_request(elapsed, counters, token.as_ref().err().map(|error| format!("token: {error:#}")));
     let Ok(token) = token else { return };
     let begin = Instant::now();
     let failure = match apis[reader].introspect(client, &token).await {
@@ -105,11 +111,11 @@ async fn round(turn: usize, apis: &[Api], clients: &[Client], stats: &mut [NodeT
         Ok(false) => Some("a token just issued by the previous node is not active".into()),
         Err(error) => Some(format!("introspect: {error:#}")),
     };
-    stats[reader].count(begin.elapsed(), counters, failure);
+    stats[reader].record_request(begin.elapsed(), counters, failure);
 }
 
 impl NodeTraffic {
-    fn count(&mut self, elapsed: Duration, counters: &Counters, failure: Option<String>) {
+    fn record_request(&mut self, elapsed: Duration, counters: &TrafficCounters, failure: Option<String>) {
         self.requests += 1;
         counters.requests.fetch_add(1, Ordering::Relaxed);
         match failure {
@@ -125,7 +131,7 @@ impl NodeTraffic {
     }
 
     /// Adds the results that another loop had with the same node.
-    pub(super) fn add(&mut self, other: &NodeTraffic) {
+    pub(super) fn merge(&mut self, other: &NodeTraffic) {
         self.requests += other.requests;
         self.successes += other.successes;
         self.latencies_us.extend_from_slice(&other.latencies_us);
@@ -144,7 +150,7 @@ impl NodeTraffic {
 
 impl TrafficReport {
     /// Summarizes the traffic in one line. A failed request, or a node that got no request, makes the result an error.
-    pub(super) fn verdict(&self) -> Result<String> {
+    pub(super) fn summarize(&self) -> Result<String> {
         let requests: u64 = self.nodes.iter().map(|node| node.requests).sum();
         let failures = requests - self.nodes.iter().map(|node| node.successes).sum::<u64>();
         let first = self.nodes.iter().find_map(|node| node.first_failure.as_deref());
@@ -155,7 +161,7 @@ impl TrafficReport {
             bail!("a node received no requests");
         }
         let per_s = requests as f64 / self.elapsed.as_secs_f64();
-        let (requests, per_s) = (thousands(requests), thousands(per_s as u64));
+        let (requests, per_s) = (format_thousands(requests), format_thousands(per_s as u64));
         Ok(format!("{requests} requests, {per_s}/s, none failed"))
     }
 }

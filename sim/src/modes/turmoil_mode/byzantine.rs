@@ -51,32 +51,32 @@ impl TurmoilWorld {
     /// link. The client host sends it, because the member's own process is not involved.
     pub(super) fn post_forgery(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
         let name = frame_hash(&frame);
-        self.with_recorder(|recorder| recorder.lied(from, lie.dot, &lie.key));
+        self.with_recorder(|recorder| recorder.record_forgery(from, lie.dot, &lie.key));
         self.see(to, &Observation::Lied { name, lie: &lie });
         self.see(from, &Observation::Sent(&frame));
         self.see(from, &Observation::Requested { name, wall: sent });
         self.record.hash_frame(self.at_ms, from, &frame);
-        self.network.capture(&frame);
-        if !self.runs(to) || self.cut.has((from, to)) {
+        self.network.capture_frame(&frame);
+        if !self.runs(to) || self.cut.has_fault((from, to)) {
             return;
         }
         let (api, faults, replies) =
             (self.callers[to].api.clone(), self.network.clone(), self.forgery_replies.clone());
-        let (host, proof) = (self.hosts[to].clone(), self.proof((from, to), &frame));
+        let (host, proof) = (self.hosts[to].clone(), self.link_secret_headers((from, to), &frame));
         self.client_host.spawn(async move {
             wait_unclogged(&faults, (from, to)).await;
-            let (receiver, asked) = (ReceiverState::now(&host), host.clock().now(true_ms()).wall);
-            let answer = api.frame(proof, frame).await;
-            let forgery = SentForgery { from, to, name, sent, arrived: asked, receiver };
+            let (receiver, signed) = (ReceiverState::from_host(&host), host.clock().now(true_ms()).wall);
+            let answer = api.post_frame(proof, frame).await;
+            let forgery = SentForgery { from, to, name, sent, arrived: signed, receiver };
             replies.lock().unwrap_or_else(PoisonError::into_inner).push((forgery, answer));
         });
     }
 
     /// The headers that prove the link secret, as any member sends them.
-    fn proof(&self, (from, to): (usize, usize), frame: &[u8]) -> Vec<(&'static str, String)> {
+    fn link_secret_headers(&self, (from, to): (usize, usize), frame: &[u8]) -> Vec<(&'static str, String)> {
         let (secrets, to) = (self.hosts[from].keyring.secrets(), self.hosts[to].keys().node().0);
-        let asked = secrets.sign_request(link::RequestTarget { to, path: SYNC }, frame);
-        asked.map(|asked| (SECRET_HEADER, URL_SAFE_NO_PAD.encode(asked.header()))).into_iter().collect()
+        let signed = secrets.sign_request(link::RequestTarget { to, path: SYNC }, frame);
+        signed.map(|signed| (SECRET_HEADER, URL_SAFE_NO_PAD.encode(signed.header()))).into_iter().collect()
     }
 
     /// Checks the responses that have arrived for the false messages of hostile members.
@@ -128,17 +128,17 @@ impl TurmoilWorld {
     /// Reports that a forged frame was accepted, unless a clock has since moved in a way that affects whether it was
     /// acceptable.
     fn report_accepted(&mut self, forgery: &SentForgery) {
-        let SentForgery { to, name, arrived: asked, receiver, .. } = *forgery;
+        let SentForgery { to, name, arrived: signed, receiver, .. } = *forgery;
         let answered = self.now(to).wall;
-        let is_alike = forgery.is_timely(asked, &self.run.plan) == forgery.is_timely(answered, &self.run.plan);
-        if is_alike && receiver == ReceiverState::now(&self.hosts[to]) {
-            self.see(to, &Observation::Took { name, wall: asked, began: receiver.began });
+        let is_alike = forgery.is_timely(signed, &self.run.plan) == forgery.is_timely(answered, &self.run.plan);
+        if is_alike && receiver == ReceiverState::from_host(&self.hosts[to]) {
+            self.see(to, &Observation::Took { name, wall: signed, began: receiver.began });
         }
     }
 }
 
 impl ReceiverState {
-    fn now(host: &HostState) -> ReceiverState {
+    fn from_host(host: &HostState) -> ReceiverState {
         let steps = host.clock().steps;
         ReceiverState { steps, began: host.incarnation().began }
     }

@@ -16,7 +16,7 @@ use crate::runner::HttpCall;
 /// that plans keep their times.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// The most times that a call is repeated because its node is not ready.
-const RETRIES: u32 = 40;
+const MAX_RETRIES: u32 = 40;
 
 #[derive(Clone)]
 pub(super) struct HttpCaller {
@@ -30,43 +30,43 @@ impl HttpCaller {
     }
 
     /// Makes a call, and repeats it while the node is not ready.
-    pub(super) async fn perform(self, requests: HttpCall, repeats: bool) -> Result<CallResult> {
-        for _ in 0..if repeats { RETRIES } else { 0 } {
-            match self.perform_once(&requests).await {
-                Err(error) if status(&error) == Some(StatusCode::SERVICE_UNAVAILABLE) => {
+    pub(super) async fn call_with_retries(self, requests: HttpCall, repeats: bool) -> Result<CallResult> {
+        for _ in 0..if repeats { MAX_RETRIES } else { 0 } {
+            match self.call_once(&requests).await {
+                Err(error) if error_status(&error) == Some(StatusCode::SERVICE_UNAVAILABLE) => {
                     tokio::time::sleep(RETRY_AFTER).await;
                 }
                 outcome => return outcome,
             }
         }
-        self.perform_once(&requests).await
+        self.call_once(&requests).await
     }
 
     /// Makes a call. If the session of the administrator has ended, this logs in again, and repeats the call once.
-    async fn perform_once(&self, requests: &HttpCall) -> Result<CallResult> {
+    async fn call_once(&self, requests: &HttpCall) -> Result<CallResult> {
         if !requests.need_admin() {
             return requests.send(&self.api, None).await;
         }
-        match requests.send(&self.api, Some(&self.session().await?)).await {
-            Err(error) if status(&error) == Some(StatusCode::UNAUTHORIZED) => {
+        match requests.send(&self.api, Some(&self.admin_session().await?)).await {
+            Err(error) if error_status(&error) == Some(StatusCode::UNAUTHORIZED) => {
                 *self.operator.lock().await = None;
-                requests.send(&self.api, Some(&self.session().await?)).await
+                requests.send(&self.api, Some(&self.admin_session().await?)).await
             }
             outcome => outcome,
         }
     }
 
     /// Pins the nodes behind `others` on this caller's node, as its administrator.
-    pub(super) async fn pin(self, others: Vec<Api>) -> Result<CallResult> {
-        let admin = self.session().await?;
+    pub(super) async fn pin_peers(self, others: Vec<Api>) -> Result<CallResult> {
+        let admin = self.admin_session().await?;
         for other in others {
-            self.api.seed(&admin, &other.kem_info().await?).await?;
+            self.api.pin_peer(&admin, &other.kem_info().await?).await?;
         }
         Ok(CallResult::Done)
     }
 
     /// The session of the administrator on this node. If there is none, this logs in.
-    async fn session(&self) -> Result<Session> {
+    async fn admin_session(&self) -> Result<Session> {
         let mut operator = self.operator.lock().await;
         if let Some(session) = &*operator {
             return Ok(session.clone());
@@ -77,6 +77,6 @@ impl HttpCaller {
 }
 
 /// The HTTP status in an error, if the error is an unexpected response and not a failure to get one.
-pub(super) fn status(error: &anyhow::Error) -> Option<StatusCode> {
+pub(super) fn error_status(error: &anyhow::Error) -> Option<StatusCode> {
     error.downcast_ref::<StatusError>().map(|refused| refused.status)
 }

@@ -12,8 +12,8 @@ use super::record::{TraceEvent, TraceLog};
 
 thread_local! {
     /// The record of the run on this thread, if that run has a history.
-    static RECORD: RefCell<Weak<TraceLog>> = const { RefCell::new(Weak::new()) };
-    static EXCHANGES: Cell<u64> = const { Cell::new(0) };
+    static TRACE_LOG: RefCell<Weak<TraceLog>> = const { RefCell::new(Weak::new()) };
+    static EXCHANGE_COUNTER: Cell<u64> = const { Cell::new(0) };
 }
 
 /// Identifies a request and its reply within a run.
@@ -21,7 +21,7 @@ pub(super) type ExchangeId = u64;
 /// One direction of a TCP connection: the address of the writer, and that of the reader.
 pub(super) type StreamId = (SocketAddr, SocketAddr);
 
-pub(super) enum Traffic {
+pub(super) enum TrafficEvent {
     /// A node begins an exchange on a link.
     Requested {
         id: ExchangeId,
@@ -41,7 +41,7 @@ pub(super) enum Traffic {
     },
     Finished {
         id: ExchangeId,
-        outcome: Outcome,
+        outcome: ExchangeOutcome,
     },
     Accepted(StreamId),
     Written(StreamId, Vec<u8>),
@@ -53,7 +53,7 @@ pub(super) enum Traffic {
 }
 
 /// The end of an exchange, as the requesting node observes it.
-pub(super) enum Outcome {
+pub(super) enum ExchangeOutcome {
     Replied {
         corrupt: bool,
     },
@@ -68,30 +68,30 @@ pub(super) enum Outcome {
 }
 
 /// Begins a run on this thread. Its traffic is added to `record`, if there is one.
-pub(super) fn begin(record: Option<&Arc<TraceLog>>) {
-    RECORD.set(record.map(Arc::downgrade).unwrap_or_default());
-    EXCHANGES.set(0);
+pub(super) fn begin_capture(record: Option<&Arc<TraceLog>>) {
+    TRACE_LOG.set(record.map(Arc::downgrade).unwrap_or_default());
+    EXCHANGE_COUNTER.set(0);
 }
 
 pub(super) fn next_exchange() -> ExchangeId {
-    EXCHANGES.replace(EXCHANGES.get() + 1)
+    EXCHANGE_COUNTER.replace(EXCHANGE_COUNTER.get() + 1)
 }
 
 /// Captures an event on a simulated host.
-pub(super) fn emit(event: impl FnOnce() -> Traffic) {
-    if let Some(record) = RECORD.with_borrow(Weak::upgrade) {
-        add(&record, true_ms(), event());
+pub(super) fn emit(event: impl FnOnce() -> TrafficEvent) {
+    if let Some(record) = TRACE_LOG.with_borrow(Weak::upgrade) {
+        append_event(&record, true_ms(), event());
     }
 }
 
 /// Captures an event between two steps of the simulation.
-pub(super) fn emit_at(at_ms: u64, event: Traffic) {
-    if let Some(record) = RECORD.with_borrow(Weak::upgrade) {
-        add(&record, at_ms, event);
+pub(super) fn emit_at(at_ms: u64, event: TrafficEvent) {
+    if let Some(record) = TRACE_LOG.with_borrow(Weak::upgrade) {
+        append_event(&record, at_ms, event);
     }
 }
 
-fn add(record: &TraceLog, at_ms: u64, event: Traffic) {
+fn append_event(record: &TraceLog, at_ms: u64, event: TrafficEvent) {
     // Traffic identifies its nodes itself, so the node of the entry is unused.
     record.add(at_ms, 0, TraceEvent::Traffic(event));
 }

@@ -11,7 +11,7 @@ use super::network::PORT;
 use super::socket::Socket;
 use crate::client::ClientJob;
 use crate::client::api::Api;
-use crate::client::http::{ConnectFuture, Http, HttpConnector, handshake};
+use crate::client::http::{ConnectFuture, HttpClient, HttpConnector, handshake};
 
 pub(super) const CLIENT_HOST: &str = "desk";
 
@@ -19,10 +19,10 @@ pub(super) const CLIENT_HOST: &str = "desk";
 pub(super) struct ClientHost(mpsc::UnboundedSender<ClientJob>);
 
 /// The client host's queue of jobs.
-pub(super) type Jobs = Arc<Mutex<Option<mpsc::UnboundedReceiver<ClientJob>>>>;
+pub(super) type JobReceiver = Arc<Mutex<Option<mpsc::UnboundedReceiver<ClientJob>>>>;
 
 impl ClientHost {
-    pub(super) fn new() -> (ClientHost, Jobs) {
+    pub(super) fn new() -> (ClientHost, JobReceiver) {
         let (sender, receiver) = mpsc::unbounded_channel();
         (ClientHost(sender), Arc::new(Mutex::new(Some(receiver))))
     }
@@ -33,7 +33,7 @@ impl ClientHost {
     }
 }
 
-pub(super) async fn run_jobs(jobs: Jobs) -> turmoil::Result {
+pub(super) async fn run_jobs(jobs: JobReceiver) -> turmoil::Result {
     let jobs = jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
     let mut jobs = jobs.expect("the desk is never started again");
     while let Some(job) = jobs.recv().await {
@@ -43,8 +43,8 @@ pub(super) async fn run_jobs(jobs: Jobs) -> turmoil::Result {
 }
 
 /// The endpoints of a node, as seen from the callers' simulated host.
-pub(super) fn api(node: &str) -> Api {
-    Api::new(Http::new(node, Arc::new(NodeConnector(node.into())))).with_clock(|| Wall(calendar_ms()))
+pub(super) fn node_api(node: &str) -> Api {
+    Api::new(HttpClient::new(node, Arc::new(NodeConnector(node.into())))).with_clock(|| Wall(calendar_ms()))
 }
 
 struct NodeConnector(Arc<str>);

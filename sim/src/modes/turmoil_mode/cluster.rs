@@ -1,4 +1,5 @@
-//! Implements the node and cluster interfaces through which steps act in turmoil mode.
+//! Implements `Nodes` and `SimulatedCluster` for turmoil mode, so that scenario steps can control its hosts and
+//! inject faults.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ use crate::history::Recorder;
 use crate::plan::action::{LostSecret, TrustFile};
 use crate::plan::{KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
-use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, Run, SimulatedCluster, scheduler};
+use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.
@@ -102,7 +103,7 @@ impl Nodes for TurmoilWorld {
             return;
         }
         socket::close_in_order(|| self.sim.crash(host.name()));
-        disk::crash(&host, self.at_ms);
+        disk::apply_crash(&host, self.at_ms);
         let mut incarnation = host.incarnation();
         (incarnation.runs, incarnation.handle) = (false, None);
         self.record.add(self.at_ms, node, TraceEvent::Ended);
@@ -129,7 +130,7 @@ impl Nodes for TurmoilWorld {
         (incarnation.runs, incarnation.is_stopping) = (true, false);
         (incarnation.exit_error, incarnation.stopper) = (None, None);
         drop(incarnation);
-        host.clock().boot(self.run.conditions.hosts[node].boot_error_ms.take());
+        host.clock().reset_on_boot(self.run.conditions.hosts[node].boot_error_ms.take());
         socket::close_in_order(|| self.sim.bounce(host.name()));
     }
 
@@ -178,7 +179,7 @@ impl Nodes for TurmoilWorld {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         self.send(node, number, |_| async move {
-            handle.ask(Actor::Operator, AcceptDatabase, None).await?.0?;
+            handle.request(Actor::Operator, AcceptDatabase, None).await?.0?;
             Ok(CallResult::Done)
         });
     }
@@ -197,7 +198,7 @@ impl Nodes for TurmoilWorld {
     fn tear_disk(&mut self, node: usize) {
         self.kill(node);
         let rng = self.hosts[node].rng.at_ms(self.at_ms).at(self.incarnation(node));
-        let torn = self.hosts[node].disk().tear(rng.at(disk::TEAR_STREAM));
+        let torn = self.hosts[node].disk().tear_row(rng.at(disk::TEAR_STREAM));
         torn.into_iter().for_each(|row| self.record.add(self.at_ms, node, TraceEvent::Torn(row)));
     }
 
@@ -218,7 +219,7 @@ impl Nodes for TurmoilWorld {
     }
 
     fn right_clock(&mut self, node: usize, step: Option<u64>) {
-        self.hosts[node].clock().right(step);
+        self.hosts[node].clock().clear_fault(step);
     }
 
     fn accept_clock(&mut self, node: usize) {
@@ -236,12 +237,12 @@ impl Nodes for TurmoilWorld {
     fn sever(&mut self, links: &[(usize, usize)]) -> u64 {
         self.cut.add(links);
         self.sync_links();
-        self.recorder().map_or(0, |recorder| recorder.cut(None, links.to_vec()))
+        self.recorder().map_or(0, |recorder| recorder.record_cut(None, links.to_vec()))
     }
 
     fn mend(&mut self, links: &[(usize, usize)], cut: u64) {
         if !self.run.healed {
-            self.with_recorder(|recorder| recorder.healed(Some(cut)));
+            self.with_recorder(|recorder| recorder.record_heal(Some(cut)));
             self.cut.remove(links);
             self.sync_links();
         }
@@ -257,7 +258,7 @@ impl Nodes for TurmoilWorld {
 
     /// Ends all cuts and clogs, and removes all attackers from links.
     fn mend_all(&mut self) {
-        self.with_recorder(|recorder| recorder.healed(None));
+        self.with_recorder(|recorder| recorder.record_heal(None));
         self.cut.clear();
         self.network.state().clogged.clear();
         self.register.clear();
@@ -278,7 +279,7 @@ impl Nodes for TurmoilWorld {
         if self.runs(to) {
             let number = self.run.next_call_number();
             self.send(to, number, |caller| async move {
-                caller.api.frame(Vec::new(), bytes).await.map(|_| CallResult::Done)
+                caller.api.post_frame(Vec::new(), bytes).await.map(|_| CallResult::Done)
             });
         }
     }
@@ -288,11 +289,11 @@ impl Nodes for TurmoilWorld {
         let others = others.map(|other| self.callers[other].api.clone()).collect();
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
-        self.send(node, number, |caller| caller.pin(others));
+        self.send(node, number, |caller| caller.pin_peers(others));
     }
 
     fn roll_secret(&mut self, node: usize) {
-        self.hosts[node].keyring.roll();
+        self.hosts[node].keyring.advance_rotation();
         self.reload_secrets(node);
         self.report_secrets(node);
     }
@@ -300,7 +301,7 @@ impl Nodes for TurmoilWorld {
     /// Takes the link secret from a node. If it gets no wrong one instead, the node is restarted, because it would
     /// otherwise keep the connections that the secret has opened.
     fn lose_secret(&mut self, node: usize, what: LostSecret) -> u64 {
-        let loss = self.hosts[node].keyring.lose(what);
+        let loss = self.hosts[node].keyring.lose_secret(what);
         if what == LostSecret::Absent && self.is_active(node) {
             self.kill(node);
             self.start(node);
@@ -312,38 +313,38 @@ impl Nodes for TurmoilWorld {
     }
 
     fn find_secret(&mut self, node: usize, loss: Option<u64>) {
-        let furthest = self.hosts.iter().map(|host| host.keyring.steps()).max().unwrap_or_default();
-        if self.hosts[node].keyring.restore(loss, furthest) {
+        let furthest = self.hosts.iter().map(|host| host.keyring.rotation_steps()).max().unwrap_or_default();
+        if self.hosts[node].keyring.restore_secret(loss, furthest) {
             self.reload_secrets(node);
         }
         self.report_secrets(node);
     }
 
     fn relay(&mut self, links: &[(usize, usize)], stays: bool) {
-        self.register.relay(links, stays);
+        self.register.set_interception(links, stays);
     }
 
     fn intrude(&mut self, from: usize, to: usize, swapped: bool) {
-        self.client_host.spawn(sessions::intrude(self.hosts[from].clone(), self.hosts[to].clone(), swapped));
+        self.client_host.spawn(sessions::impersonate_node(self.hosts[from].clone(), self.hosts[to].clone(), swapped));
     }
 }
 
 impl SimulatedCluster for TurmoilWorld {
-    fn run(&self) -> &Run {
+    fn run(&self) -> &RunState {
         &self.run
     }
 
-    fn run_mut(&mut self) -> &mut Run {
+    fn run_mut(&mut self) -> &mut RunState {
         &mut self.run
     }
 
     fn see(&mut self, node: usize, observation: &Observation<'_>) {
-        self.run.checks.see(Moment { at_ms: self.at_ms, node, plan: &self.run.plan }, observation);
+        self.run.checks.observe(Moment { at_ms: self.at_ms, node, plan: &self.run.plan }, observation);
     }
 
     fn recorder(&mut self) -> Option<&mut Recorder> {
         let recorder = self.run.recorder.as_deref_mut()?;
-        recorder.at(self.at_ms);
+        recorder.set_time(self.at_ms);
         Some(recorder)
     }
 
@@ -357,7 +358,7 @@ impl SimulatedCluster for TurmoilWorld {
 
     fn storm(&mut self) -> bool {
         while !self.run.healed {
-            if !self.advance() {
+            if !self.advance_time() {
                 return false;
             }
         }
@@ -366,7 +367,7 @@ impl SimulatedCluster for TurmoilWorld {
 
     fn pass_until(&mut self, end_ms: u64) -> bool {
         while self.at_ms < end_ms {
-            if !self.advance() {
+            if !self.advance_time() {
                 return false;
             }
         }
@@ -381,21 +382,21 @@ impl SimulatedCluster for TurmoilWorld {
     fn faults(&self, node: usize) -> NodeFaults {
         let process = self.is_active(node).then(|| self.incarnation(node));
         let (disk, network) = (self.hosts[node].disk(), self.network.state());
-        let is_blocked = |to: &usize| self.cut.has((node, *to)) || network.clogged.has((node, *to));
+        let is_blocked = |to: &usize| self.cut.has_fault((node, *to)) || network.clogged.has_fault((node, *to));
         NodeFaults {
             process,
             is_paused: self.pauses[node].is_paused(),
             has_slow_disk: disk.writes.slow_ms > 0,
             has_failing_disk: disk.writes.fails,
             has_failed_disk: self.liveness.has_failed_disk(node),
-            clock_fault: self.hosts[node].clock().fault(),
+            clock_fault: self.hosts[node].clock().active_fault(),
             blocked: (0..self.hosts.len()).filter(is_blocked).collect(),
         }
     }
 
     fn advance_calendar(&mut self, span_ms: u64) {
         CALENDAR_START_MS.set(CALENDAR_START_MS.get() + span_ms);
-        self.hosts.iter().for_each(|host| host.clock().skip(span_ms));
+        self.hosts.iter().for_each(|host| host.clock().skip_forward(span_ms));
     }
 
     fn restore_members(&mut self, node: usize, backup: &str) {
@@ -413,7 +414,7 @@ impl SimulatedCluster for TurmoilWorld {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         self.send(node, number, |_| async move {
-            handle.ask(Actor::Operator, Resume { peer }, None).await?.0?;
+            handle.request(Actor::Operator, Resume { peer }, None).await?.0?;
             Ok(CallResult::Done)
         });
     }
@@ -493,7 +494,7 @@ impl SimulatedCluster for TurmoilWorld {
         self.hosts[node].disk().stored.rows = rows;
         self.mark_disk_replaced(node);
         self.start(node);
-        self.with_recorder(|recorder| recorder.impersonates(node, id));
+        self.with_recorder(|recorder| recorder.record_impersonation(node, id));
         self.see(node, &Observation::Cloned);
         true
     }
@@ -502,9 +503,10 @@ impl SimulatedCluster for TurmoilWorld {
         if self.begin_operation(node, number) {
             return;
         }
-        let verb = self.run.open.get(&number).map(|open| &open.verb);
-        let concern = verb.and_then(|verb| liveness::with_concern(&self.run.plan, verb, node, self.at_ms));
+        let action = self.run.open.get(&number).map(|open| &open.verb);
+        let concern =
+            action.and_then(|action| liveness::with_write_concern(&self.run.plan, action, node, self.at_ms));
         let requests = requests.with_query(concern);
-        self.send(node, number, |caller| caller.perform(requests, repeats));
+        self.send(node, number, |caller| caller.call_with_retries(requests, repeats));
     }
 }

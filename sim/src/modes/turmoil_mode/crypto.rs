@@ -13,7 +13,7 @@ use super::signing;
 use crate::environment::rsa::FakeRsa;
 
 /// The cryptography of a node that draws its random numbers from this source.
-pub fn crypto(random: Arc<dyn Random>) -> Crypto {
+pub fn seeded_crypto(random: Arc<dyn Random>) -> Crypto {
     let (seeded, pure) = (soft::crypto(random.clone()), symbolon_server::crypto::provider::production());
     Crypto {
         random,

@@ -18,7 +18,7 @@ use super::sqlite::SqliteDisk;
 use crate::active_mutant::ActiveMutant;
 use crate::history::WriteOutcome;
 use crate::modes::simulated::DiskContents;
-use crate::plan::{KeyedRng, Range};
+use crate::plan::{DurationRange, KeyedRng};
 
 const DISK_STREAM: u64 = 200;
 const CRASH_STREAM: u64 = 201;
@@ -36,7 +36,7 @@ pub(super) struct TurmoilDisk {
     idle: Arc<Notify>,
     /// Counts writes, so that the mutant can drop some of them.
     write_count: u64,
-    commit: Range,
+    commit: DurationRange,
     /// The number of commits that have failed.
     pub failures: u64,
     /// True while the node is paused, so that nothing becomes durable.
@@ -47,7 +47,11 @@ pub(super) struct TurmoilDisk {
 
 impl TurmoilDisk {
     /// Creates an empty disk with an optional mutant.
-    pub(super) fn new(commit: Range, mutant: Option<ActiveMutant>, sqlite: Option<SqliteDisk>) -> TurmoilDisk {
+    pub(super) fn new(
+        commit: DurationRange,
+        mutant: Option<ActiveMutant>,
+        sqlite: Option<SqliteDisk>,
+    ) -> TurmoilDisk {
         TurmoilDisk { commit, mutant, sqlite, ..TurmoilDisk::default() }
     }
 
@@ -61,15 +65,20 @@ impl TurmoilDisk {
     }
 
     /// Damages one stored row, and returns it.
-    pub(super) fn tear(&mut self, rng: KeyedRng) -> Option<Row> {
+    pub(super) fn tear_row(&mut self, rng: KeyedRng) -> Option<Row> {
         match &mut self.sqlite {
-            Some(sqlite) => sqlite.tear(&self.stored.rows, rng),
-            None => self.stored.tear(rng),
+            Some(sqlite) => sqlite.corrupt_random_row(&self.stored.rows, rng),
+            None => self.stored.tear_row(rng),
         }
     }
 
     /// Makes a group of batches durable in one transaction.
-    fn store(&mut self, host: &HostState, at_ms: u64, group: impl IntoIterator<Item = (WriteId, Vec<Row>)>) {
+    fn persist_batches(
+        &mut self,
+        host: &HostState,
+        at_ms: u64,
+        group: impl IntoIterator<Item = (WriteId, Vec<Row>)>,
+    ) {
         let mut rows = Vec::new();
         for (_, batch) in group {
             let outcome = self.apply(&batch);
@@ -97,13 +106,13 @@ impl TurmoilDisk {
 }
 
 /// Applies a crash to the disk: a random prefix of the pending writes becomes durable, perhaps an empty one.
-pub(super) fn crash(host: &HostState, at_ms: u64) {
+pub(super) fn apply_crash(host: &HostState, at_ms: u64) {
     let incarnation = host.incarnation().number;
     let mut disk = host.disk();
     disk.opened += 1;
     // Batches are atomic. The `tear-disk` step damages a stored row.
     let crash = disk.writes.crash(host.rng.at_ms(at_ms).at(CRASH_STREAM).at(incarnation), 0);
-    disk.store(host, at_ms, crash.kept);
+    disk.persist_batches(host, at_ms, crash.kept);
     disk.sqlite.iter_mut().for_each(SqliteDisk::crash);
 }
 
@@ -121,7 +130,7 @@ impl Storage for MemoryStorage {
             Some(sqlite) => {
                 sqlite.open(&disk.stored.rows, &StoreVerifier::new(self.0.crypto.clone(), self.0.keys()))?
             }
-            None => disk.stored.recovered(),
+            None => disk.stored.recovered_rows(),
         };
         let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
         Ok((Box::new(store), recovered))
@@ -133,7 +142,7 @@ impl Storage for MemoryStorage {
 
     fn set_aside(&self) -> Result<String, StoreError> {
         self.0.disk().sqlite.iter_mut().for_each(SqliteDisk::set_aside);
-        let kept = testkit::after_loss(&self.0.disk().stored.rows);
+        let kept = testkit::disk_after_loss(&self.0.disk().stored.rows);
         self.0.disk().stored.rows = kept;
         let mut incarnation = self.0.incarnation();
         incarnation.disk_replaced = true;
@@ -167,7 +176,7 @@ impl Store for MemoryStore {
         disk.writes.push((id, batch));
         // A commit task runs until the queue is empty, so only the first pending write starts one.
         if disk.writes.pending().len() == 1 {
-            tokio::spawn(self.clone().keep_committing());
+            tokio::spawn(self.clone().run_commit_loop());
         }
     }
 
@@ -175,7 +184,7 @@ impl Store for MemoryStore {
         let mut disk = self.place.disk();
         let is_writable = disk.opened == self.opened && !disk.writes.fails;
         if is_writable && let Some(sqlite) = &mut disk.sqlite {
-            sqlite.note(row);
+            sqlite.write_audit_row(row);
         }
     }
 
@@ -201,13 +210,13 @@ impl MemoryStore {
     }
 
     /// Commits groups until nothing waits.
-    async fn keep_committing(self) {
-        while let Some(commit) = self.begin() {
+    async fn run_commit_loop(self) {
+        while let Some(commit) = self.begin_commit() {
             tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
             while self.place.disk().is_paused {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            if !self.finish(commit.number) {
+            if !self.finish_commit(commit.number) {
                 break;
             }
         }
@@ -215,7 +224,7 @@ impl MemoryStore {
     }
 
     /// Begins to commit all waiting batches. `None` if nothing waits.
-    fn begin(&self) -> Option<Commit> {
+    fn begin_commit(&self) -> Option<Commit> {
         let mut disk = self.place.disk();
         if disk.opened != self.opened {
             return None;
@@ -226,7 +235,7 @@ impl MemoryStore {
 
     /// Makes the batches of the current commit durable. Returns false if the disk failed; all writes are then ignored
     /// until the disk is opened again.
-    fn finish(&self, commit: u64) -> bool {
+    fn finish_commit(&self, commit: u64) -> bool {
         let mut disk = self.place.disk();
         if disk.opened != self.opened {
             return false;
@@ -235,7 +244,7 @@ impl MemoryStore {
             Some(CommitOutcome::Durable(group)) => group,
             Some(CommitOutcome::Failed(group)) => {
                 let rows: Vec<Row> = group.into_iter().flat_map(|(_, batch)| batch).collect();
-                disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail(&rows));
+                disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail_transaction(&rows));
                 disk.failures += 1;
                 self.place.record.add(true_ms(), self.place.index, TraceEvent::WritesFailed);
                 disk.opened += 1;
@@ -245,7 +254,7 @@ impl MemoryStore {
             None => return false,
         };
         let last = group.last().map(|(id, _)| *id);
-        disk.store(&self.place, true_ms(), group);
+        disk.persist_batches(&self.place, true_ms(), group);
         if disk.mutant != Some(ActiveMutant::SendBeforeDurable)
             && let Some(id) = last
         {

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::envelope::Cms;
-use symbolon_core::testkit::{self, pins};
+use symbolon_core::testkit::{self, disk_with_pins};
 use symbolon_engine::faults::{LinkFaults, Pause};
 use symbolon_engine::{Failure, RunMode, panics};
 use symbolon_server::runtime::node::NodeError;
@@ -15,16 +15,16 @@ use turmoil::Sim;
 
 use super::byzantine::ForgeryReplies as Said;
 use super::caller::HttpCaller;
-use super::capture::{self, Traffic};
+use super::capture::{self, TrafficEvent};
 use super::client_host::{self, CLIENT_HOST, ClientHost};
 use super::clock::{CALENDAR_START_MS, SKIPPED_MS};
 use super::gateway::ScriptTasks;
 use super::host;
 use super::host_state::HostState;
-use super::liveness::Liveness;
+use super::liveness::LivenessChecks;
 use super::messages::MessageTracker;
 use super::network_faults::NetworkFaults;
-use super::record::{Entry, TraceEvent, TraceLog};
+use super::record::{TraceEntry, TraceEvent, TraceLog};
 use super::responses::{Inbox, Uptime};
 use super::sessions::SessionRegistry;
 use crate::active_mutant::ActiveMutant;
@@ -33,8 +33,8 @@ use crate::environment::EPOCH_MS;
 use crate::history::{FrameDecoder, Recorder};
 use crate::model::Batch;
 use crate::modes::simulated;
-use crate::plan::{Plan, Start};
-use crate::runner::{FaultEnd, Nodes, Run, SimulatedCluster, conditions, scheduler};
+use crate::plan::{InitialMembership, Plan};
+use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, scheduler};
 
 /// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
@@ -56,7 +56,7 @@ const FRAMES_PER_EXCHANGE: u64 = 2;
 
 /// The simulation, with the plan that runs in it.
 pub(super) struct TurmoilWorld {
-    pub run: Run,
+    pub run: RunState,
     pub mutant: Option<ActiveMutant>,
     pub sim: Sim<'static>,
     pub hosts: Vec<Arc<HostState>>,
@@ -73,7 +73,7 @@ pub(super) struct TurmoilWorld {
     /// For each open call, the node that was called, and its incarnation at that time.
     pub call_uptimes: BTreeMap<u64, (usize, Uptime)>,
     pub forgery_replies: Said,
-    pub liveness: Liveness,
+    pub liveness: LivenessChecks,
     /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
     /// The number of frames that peers answered over a replica link, and not over HTTP.
@@ -101,15 +101,15 @@ impl TurmoilWorld {
     pub(super) fn new(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> TurmoilWorld {
         SKIPPED_MS.set(0);
         CALENDAR_START_MS.set(EPOCH_MS);
-        capture::begin(None);
+        capture::begin_capture(None);
         // Discards a panic of an earlier run on this thread.
-        panics::take();
+        panics::take_first_panic();
         let reseed = if let RunMode::Reseeded(reseed) = run_mode { Some(reseed) } else { None };
         let recording = matches!(run_mode, RunMode::WithHistory | RunMode::Stepwise);
         let (record, register) =
             (Arc::new(TraceLog::new(recording)), Arc::new(SessionRegistry::new(plan.nodes.clone())));
         let network = Arc::new(NetworkFaults::new(plan, reseed));
-        let (mut sim, mut run) = (simulation(plan), Run::new(plan));
+        let (mut sim, mut run) = (build_simulation(plan), RunState::new(plan));
         let host = |index| HostState::new(plan, index, record.clone(), register.clone(), mutant, reseed);
         let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
@@ -121,8 +121,10 @@ impl TurmoilWorld {
         hosts.iter().for_each(|host| register_host(&mut sim, host, &hosts, &network, (plan, mutant)));
         let (desk, jobs) = ClientHost::new();
         sim.host(CLIENT_HOST, move || client_host::run_jobs(jobs.clone()));
-        let liveness = Liveness::new(plan);
-        let caller = |(node, name): (usize, &String)| HttpCaller::new(liveness.monitor(node, client_host::api(name)));
+        let liveness = LivenessChecks::new(plan);
+        let caller = |(node, name): (usize, &String)| {
+            HttpCaller::new(liveness.monitor_client(node, client_host::node_api(name)))
+        };
         let mut world = TurmoilWorld {
             run,
             mutant,
@@ -166,18 +168,18 @@ impl TurmoilWorld {
         let keys: Vec<_> = self.hosts.iter().map(|host| host.keys()).collect();
         recorder.summarize_messages(FrameDecoder::new(Arc::new(Cms), &self.hosts[0].crypto, &keys));
         self.messages = MessageTracker::new(self.hosts.iter().map(|host| self.sim.lookup(host.name())).collect());
-        capture::begin(Some(&self.record));
+        capture::begin_capture(Some(&self.record));
         self.run.recorder = Some(Box::new(recorder));
     }
 
     /// Lets one step of time pass. Returns false once something has failed.
-    pub(super) fn advance(&mut self) -> bool {
+    pub(super) fn advance_time(&mut self) -> bool {
         while let Some(entry) = self.ends.first_entry().filter(|entry| entry.key().0 <= self.at_ms) {
             let end = entry.remove();
-            conditions::around(self, |stage| end(stage));
+            conditions::with_fault_tracking(self, |cluster| end(cluster));
         }
         if !self.run.healed && self.may_start_plan() {
-            scheduler::advance(self);
+            scheduler::advance_plan(self);
         }
         self.poll_scripts();
         self.skip_downtime();
@@ -185,17 +187,17 @@ impl TurmoilWorld {
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
         // Tokio catches the panic of a task, and only passes it on to a caller that awaits the task.
-        if let Some(message) = panics::take() {
+        if let Some(message) = panics::take_first_panic() {
             std::panic::resume_unwind(Box::new(message));
         }
         if let Err(problem) = outcome {
             self.run.trouble.get_or_insert(problem.to_string());
         }
         self.process_events();
-        self.take_answers();
+        self.process_responses();
         self.check_forgery_replies();
         self.check_liveness();
-        self.respawn();
+        self.respawn_failed_nodes();
         conditions::update(self);
         self.run.is_passing()
     }
@@ -224,7 +226,7 @@ impl TurmoilWorld {
 
     /// Restarts processes that exited with an error, as a supervisor would. A node that stopped because it has a
     /// clone stays down, since a supervisor cannot know which of the two should continue.
-    fn respawn(&mut self) {
+    fn respawn_failed_nodes(&mut self) {
         for node in 0..self.hosts.len() {
             let why = self.hosts[node].incarnation().exit_error.take();
             if why.is_some_and(|why| !matches!(why, NodeError::Superseded)) {
@@ -258,9 +260,14 @@ impl TurmoilWorld {
     }
 
     fn process_events(&mut self) {
-        for Entry { at_ms, node, what } in self.record.take() {
+        for TraceEntry { at_ms, node, what } in self.record.take_unchecked() {
             if let TraceEvent::StorageViolation(what) = what {
-                self.run.checks.fail(Failure { check: "storage", at_ms: self.at_ms, node: Some(node), what });
+                self.run.checks.record_failure(Failure {
+                    check: "storage",
+                    at_ms: self.at_ms,
+                    node: Some(node),
+                    what,
+                });
                 continue;
             }
             if let Some(recorder) = self.run.recorder.as_deref_mut() {
@@ -311,8 +318,8 @@ impl TurmoilWorld {
                 TraceEvent::LogoutSent { app, token } => Observation::Told { app, token },
             };
             self.run.counts.events += 1;
-            self.run.cover(at_ms, node, &observation, &self.cut);
-            self.run.checks.see(Moment { at_ms, node, plan: &self.run.plan }, &observation);
+            self.run.record_coverage(at_ms, node, &observation, &self.cut);
+            self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, &observation);
         }
     }
 
@@ -321,13 +328,13 @@ impl TurmoilWorld {
         for one in 0..self.hosts.len() {
             for other in one + 1..self.hosts.len() {
                 let holds = self.pauses[one].is_paused() || self.pauses[other].is_paused();
-                let wanted = [holds, self.cut.has((one, other)), self.cut.has((other, one))];
+                let wanted = [holds, self.cut.has_fault((one, other)), self.cut.has_fault((other, one))];
                 let before = self.links.insert((one, other), wanted).unwrap_or_default();
                 if before == wanted {
                     continue;
                 }
                 for (link, is_cut) in [((one, other), wanted[1]), ((other, one), wanted[2])] {
-                    capture::emit_at(self.at_ms, Traffic::LinkChanged { link, is_cut });
+                    capture::emit_at(self.at_ms, TrafficEvent::LinkChanged { link, is_cut });
                 }
                 let (one, other) = (self.hosts[one].name(), self.hosts[other].name());
                 match before[0] {
@@ -348,7 +355,7 @@ impl TurmoilWorld {
     }
 }
 
-fn simulation(plan: &Plan) -> Sim<'static> {
+fn build_simulation(plan: &Plan) -> Sim<'static> {
     turmoil::Builder::new()
         .epoch(UNIX_EPOCH + Duration::from_millis(EPOCH_MS))
         .rng_seed(plan.seed)
@@ -368,20 +375,20 @@ fn register_host(
     network: &Arc<NetworkFaults>,
     (plan, mutant): (&Plan, Option<ActiveMutant>),
 ) {
-    let is_known = |other: usize| plan.invites(other) || mutant == Some(ActiveMutant::PinStrangers);
+    let is_known = |other: usize| plan.is_member(other) || mutant == Some(ActiveMutant::PinStrangers);
     // A newcomer and the members learn of each other through the join, not from an operator.
     let are_founders = |other: usize| !plan.is_newcomer(host.index) && !plan.is_newcomer(other);
     let is_peer =
         |other: &&Arc<HostState>| other.index != host.index && is_known(other.index) && are_founders(other.index);
     let peers: Arc<[PeerInfo]> = match plan.start {
-        Start::Cluster | Start::Acquainted => {
+        InitialMembership::Cluster | InitialMembership::Acquainted => {
             let peers = hosts.iter().filter(is_peer);
-            peers.map(|other| testkit::peer(&other.keys(), &other.config)).collect()
+            peers.map(|other| testkit::peer_info(&other.keys(), &other.config)).collect()
         }
-        Start::Strangers => Arc::default(),
+        InitialMembership::Strangers => Arc::default(),
     };
-    if plan.start == Start::Acquainted {
-        host.disk().stored.rows = pins(peers.iter().cloned());
+    if plan.start == InitialMembership::Acquainted {
+        host.disk().stored.rows = disk_with_pins(peers.iter().cloned());
     }
     if plan.starts_first(host.index) {
         let mut incarnation = host.incarnation();
@@ -394,16 +401,16 @@ fn register_host(
 
 /// Records what happened at a node in the history. [`MessageTracker`] records the messages.
 fn record_event(recorder: &mut Recorder, at_ms: u64, node: usize, what: &TraceEvent) {
-    recorder.at(at_ms);
+    recorder.set_time(at_ms);
     match what {
-        TraceEvent::Booted { view, disk } => recorder.up(node, view, *disk == DiskContinuity::Kept),
-        TraceEvent::Ended => recorder.down(node),
-        TraceEvent::Wrote(rows) => recorder.wrote(node, rows),
+        TraceEvent::Booted { view, disk } => recorder.record_start(node, view, *disk == DiskContinuity::Kept),
+        TraceEvent::Ended => recorder.record_stop(node),
+        TraceEvent::Wrote(rows) => recorder.record_write(node, rows),
         TraceEvent::WriteEnded(outcome) => recorder.write_ended(node, *outcome),
         TraceEvent::WritesFailed => recorder.writes_failed(node),
         TraceEvent::Torn(row) => recorder.row_torn(node, row),
-        TraceEvent::Published { after, .. } => recorder.published(node, after),
-        TraceEvent::Logged(fact) => recorder.fact(node, fact),
+        TraceEvent::Published { after, .. } => recorder.record_view(node, after),
+        TraceEvent::Logged(fact) => recorder.record_log_event(node, fact),
         _ => {}
     }
 }

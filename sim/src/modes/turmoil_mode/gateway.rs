@@ -78,7 +78,7 @@ impl TurmoilWorld {
         };
         let gateway = Gateway(Rc::new(GatewayState {
             hosts: self.hosts.iter().map(|host| host.clone() as _).collect(),
-            apis: self.hosts.iter().map(|place| client_host::api(place.name())).collect(),
+            apis: self.hosts.iter().map(|place| client_host::node_api(place.name())).collect(),
             at_ms: Cell::new(self.at_ms),
             jobs: RefCell::default(),
             links: Cell::default(),
@@ -86,7 +86,7 @@ impl TurmoilWorld {
         }));
         let call: Pin<Box<dyn Future<Output = Result<CallResult>>>> = match verb.clone() {
             StepAction::Perform(step) => {
-                Box::pin(self.run.names.workload.clone().perform(Connection::Http(gateway.clone()), node, step))
+                Box::pin(self.run.names.workload.clone().run_operation(Connection::Http(gateway.clone()), node, step))
             }
             StepAction::Errand(errand) => {
                 let transport =
@@ -111,13 +111,13 @@ impl TurmoilWorld {
         for mut script in std::mem::take(&mut self.scripts.running) {
             match self.poll_script(&mut script) {
                 Poll::Pending => self.scripts.running.push(script),
-                Poll::Ready(heard) => {
+                Poll::Ready(poll_result) => {
                     script.gateway.set_links(PeerLinks::Open);
                     self.apply_links(&mut script);
-                    if heard.as_ref().is_err_and(super::responses::is_transport_error) {
+                    if poll_result.as_ref().is_err_and(super::responses::is_transport_error) {
                         self.with_recorder(|recorder| recorder.operation_abandoned(script.number));
                     }
-                    responses::handle_result(self, script.number, heard.map_err(|error| format!("{error:#}")));
+                    responses::handle_result(self, script.number, poll_result.map_err(|error| format!("{error:#}")));
                 }
             }
         }
@@ -136,10 +136,10 @@ impl TurmoilWorld {
             }
             shared.awaits_agreement.set(false);
         }
-        let heard = script.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        let poll_result = script.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         self.apply_links(script);
         shared.jobs.take().into_iter().for_each(|job| self.client_host.spawn(job));
-        heard
+        poll_result
     }
 
     fn apply_links(&mut self, script: &mut RunningScript) {

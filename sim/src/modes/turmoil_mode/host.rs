@@ -17,7 +17,7 @@ use symbolon_server::setup::branding::Branding;
 use super::clock::{SkewedClock, true_ms};
 use super::disk::MemoryStorage;
 use super::host_state::HostState;
-use super::network::{FaultyNet, SimListener, http};
+use super::network::{FaultyNet, SimListener, http_client};
 use super::network_faults::NetworkFaults;
 use super::record::TraceEvent;
 use super::requests::CountingListener;
@@ -55,7 +55,7 @@ pub(super) async fn run_incarnation(
 
 async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInfo]) -> Result<(), NodeError> {
     let listener = SimListener::bind().await.expect("a host that begins has its port to itself");
-    let (net, link) = net(host, faults.clone()).await;
+    let (net, link) = peer_network(host, faults.clone()).await;
     let lacks_cluster_key = host.incarnation().lacks_cluster_key;
     let config = host.incarnation().joined_config.clone().unwrap_or_else(|| host.config.clone());
     let setup = NodeSetup {
@@ -65,7 +65,7 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
         tls: None,
         for_clients: None,
         for_health_checks: None,
-        ldap: if host.has_services { super::ldap::server().await } else { Default::default() },
+        ldap: if host.has_services { super::ldap::ldap_server().await } else { Default::default() },
         link,
         max_connections: MAX_CONNECTIONS,
         callers: TrustedProxies::default(),
@@ -76,23 +76,23 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
         settings: host.settings.clone().map(Box::new),
     };
     let listener = CountingListener(listener, host.tally.clone());
-    let node = Node::start_on(listener, setup, ports(host.clone(), faults, net)).await?;
+    let node = Node::start_on(listener, setup, simulated_ports(host.clone(), faults, net)).await?;
     {
         let mut incarnation = host.incarnation();
-        (incarnation.handle, incarnation.stopper) = (Some(node.handle.clone()), Some(node.stopper()));
+        (incarnation.handle, incarnation.stopper) = (Some(node.handle.clone()), Some(node.stop_sender()));
     }
     let is_clone = |peer: &&PeerInfo| peer.node == host.keys().node();
     for peer in peers.iter().filter(|peer| !is_clone(peer)) {
         // If the node ends while it starts, it needs no peers.
-        node.handle.ask(Actor::Operator, PinPeer(peer.clone()), None).await.ok();
+        node.handle.request(Actor::Operator, PinPeer(peer.clone()), None).await.ok();
     }
-    node.ended().await
+    node.wait_until_stopped().await
 }
 
 /// The network through which a node reaches its peers: HTTP, and the open replica links if the plan has a port for
 /// them.
-async fn net(host: &Arc<HostState>, faults: Arc<NetworkFaults>) -> (Arc<dyn Net>, Option<LinkEndpoint>) {
-    let http = Arc::new(http(faults));
+async fn peer_network(host: &Arc<HostState>, faults: Arc<NetworkFaults>) -> (Arc<dyn Net>, Option<LinkEndpoint>) {
+    let http = Arc::new(http_client(faults));
     if !host.keyring.has_port() {
         return (http, None);
     }
@@ -102,7 +102,7 @@ async fn net(host: &Arc<HostState>, faults: Arc<NetworkFaults>) -> (Arc<dyn Net>
     (links.clone(), Some(LinkEndpoint { sessions: Arc::new(sessions), links, crypto: host.crypto.clone() }))
 }
 
-fn ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dyn Net>) -> Ports {
+fn simulated_ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dyn Net>) -> Ports {
     Ports {
         net: Arc::new(FaultyNet { host: host.clone(), faults, inner: net }),
         storage: Arc::new(MemoryStorage(host.clone())),
@@ -126,7 +126,7 @@ struct SeededEntropy(Arc<HostState>);
 impl Entropy for SeededEntropy {
     fn seed(&self) -> [u8; 32] {
         let rng = self.0.rng.at_ms(true_ms()).at(BOOT_STREAM).at(self.0.incarnation().number).at(true_ms());
-        environment::bytes(rng)
+        environment::random_bytes(rng)
     }
 }
 
@@ -134,7 +134,7 @@ struct InlinePool(Arc<HostState>);
 
 impl BlockingPool for InlinePool {
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
-        if let Some(failure) = self.0.app_outages.failure(&work, true_ms()) {
+        if let Some(failure) = self.0.app_outages.outage_result(&work, true_ms()) {
             return Box::pin(std::future::ready(Some(failure)));
         }
         if let Work::GenerateRsaKey = work {

@@ -83,13 +83,14 @@ impl HostState {
         mutant: Option<ActiveMutant>,
         reseed: Option<Reseed>,
     ) -> HostState {
-        let rng = KeyedRng::of(plan.seed, 500).at(index as u64);
-        let source = Arc::new(SeededRandom::new(rng.at(100).word()));
+        let rng = KeyedRng::new(plan.seed, 500).at(index as u64);
+        let source = Arc::new(SeededRandom::new(rng.at(100).to_u64()));
         let crypto = match plan.real_cryptography {
-            true => crypto::crypto(source.clone()),
-            false => environment::crypto::crypto(source.clone()),
+            true => crypto::seeded_crypto(source.clone()),
+            false => environment::crypto::fake_crypto(source.clone()),
         };
-        let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
+        let (keyring, mut config) =
+            (Keyring::new(plan.link, index), simulated::node_config(plan, index, "whole", "http"));
         if keyring.has_port() {
             config.link_address = sessions::address(&config.name);
         }
@@ -112,7 +113,7 @@ impl HostState {
             tally: Tally::default(),
             app_outages: AppOutages::default(),
             outside: Arc::new(ExternalServices::new(plan)),
-            has_services: plan.has_errands() || plan.has_workload(),
+            has_services: plan.has_scripts() || plan.has_workload(),
             disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),

@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use symbolon_core::link::{Mode, Secret, Secrets};
+use symbolon_core::link::{Secret, SecretMode, Secrets};
 
 use crate::checks::LinkSecretState;
 use crate::plan::LinkSetting;
@@ -38,17 +38,17 @@ impl Keyring {
     }
 
     /// The number of steps that the node has taken in rotations of the link secret.
-    pub(super) fn steps(&self) -> u64 {
+    pub(super) fn rotation_steps(&self) -> u64 {
         self.state().steps
     }
 
     /// The node takes the next step in the rotation of the link secret.
-    pub(super) fn roll(&self) {
+    pub(super) fn advance_rotation(&self) {
         self.state().steps += 1;
     }
 
     /// The node loses the link secret, and has `what` in its place. Returns the number of this loss.
-    pub(super) fn lose(&self, what: LostSecret) -> u64 {
+    pub(super) fn lose_secret(&self, what: LostSecret) -> u64 {
         let mut state = self.state();
         state.lost = Some(what);
         state.losses += 1;
@@ -58,7 +58,7 @@ impl Keyring {
     /// The node gets the link secret back. Given the number of a loss, it does so only if there was no other loss
     /// since. Without one, it is then at most one step behind the nodes that are furthest in the rotation. Returns
     /// whether it got the secret.
-    pub(super) fn restore(&self, loss: Option<u64>, furthest: u64) -> bool {
+    pub(super) fn restore_secret(&self, loss: Option<u64>, furthest: u64) -> bool {
         let mut state = self.state();
         if loss.is_some_and(|loss| loss != state.losses) {
             return false;
@@ -72,27 +72,27 @@ impl Keyring {
 
     /// The link secrets, in the form that the node accepts.
     pub(super) fn secrets(&self) -> Secrets {
-        let [current, previous] = self.numbers().map(|number| number.map(secret));
+        let [current, previous] = self.secret_serials().map(|number| number.map(secret_for_serial));
         Secrets::new(self.mode(), current, previous)
             .expect("they differ, and there is one where the mode asks for it")
     }
 
     /// The link secrets, in the form that checks see.
     pub(super) fn secret_state(&self) -> LinkSecretState {
-        LinkSecretState { requires: self.mode() == Mode::Required, secrets: self.numbers() }
+        LinkSecretState { requires: self.mode() == SecretMode::Required, secrets: self.secret_serials() }
     }
 
-    fn mode(&self) -> Mode {
+    fn mode(&self) -> SecretMode {
         match self.link {
-            _ if self.numbers() == [None; 2] => Mode::Off,
-            LinkSetting::None | LinkSetting::Off => Mode::Off,
-            LinkSetting::Permissive => Mode::Permissive,
-            LinkSetting::Required => Mode::Required,
+            _ if self.secret_serials() == [None; 2] => SecretMode::Off,
+            LinkSetting::None | LinkSetting::Off => SecretMode::Off,
+            LinkSetting::Permissive => SecretMode::Permissive,
+            LinkSetting::Required => SecretMode::Required,
         }
     }
 
     /// The serial numbers of the node's current link secret, and of the second one that it accepts during a rotation.
-    fn numbers(&self) -> [Option<u64>; 2] {
+    fn secret_serials(&self) -> [Option<u64>; 2] {
         let KeyringState { steps, lost, .. } = *self.state();
         let old = steps / ROTATION_STEPS;
         match (self.link, lost, steps % ROTATION_STEPS) {
@@ -109,6 +109,6 @@ impl Keyring {
     }
 }
 
-fn secret(number: u64) -> Secret {
+fn secret_for_serial(number: u64) -> Secret {
     Secret::new(format!("the secret of the link, number {number}").as_bytes()).expect("it is long enough")
 }

@@ -16,13 +16,13 @@ use tokio_util::codec::{Decoder, Encoder};
 
 use super::network::SimListener;
 use super::socket::Socket;
-use crate::client::{Exchange, LdapConnection};
+use crate::client::{LdapConnection, PendingRequest};
 
 const PORT: u16 = 389;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The LDAP server of a node. Turmoil mode has no TLS.
-pub(super) async fn server() -> LdapServer {
+pub(super) async fn ldap_server() -> LdapServer {
     let idle_timeout = Duration::from_secs(900);
     let settings = LdapSettings { allow_plain: true, connections: 64, idle_timeout, ..LdapSettings::default() };
     let listener = SimListener::bind_to(PORT).await.expect("no other listener has this port");
@@ -32,11 +32,11 @@ pub(super) async fn server() -> LdapServer {
 impl LdapConnection {
     /// A connection, and the job that owns its socket. Turmoil requires that the job runs on a simulated host.
     pub(super) fn new(node: Arc<str>) -> (LdapConnection, impl Future<Output = ()> + Send + 'static) {
-        let (sender, mut requests) = mpsc::unbounded_channel::<Exchange>();
+        let (sender, mut requests) = mpsc::unbounded_channel::<PendingRequest>();
         let job = async move {
             let Ok(mut socket) = Socket::connect((&*node, PORT)).await else { return };
             while let Some((request, reply)) = requests.recv().await {
-                let responses = tokio::time::timeout(TIMEOUT, exchange(&mut socket, request)).await;
+                let responses = tokio::time::timeout(TIMEOUT, round_trip(&mut socket, request)).await;
                 reply.send(responses.context("the LDAP request timed out").flatten()).ok();
             }
         };
@@ -44,7 +44,7 @@ impl LdapConnection {
     }
 }
 
-async fn exchange(socket: &mut Socket, request: LdapMsg) -> Result<Vec<LdapMsg>> {
+async fn round_trip(socket: &mut Socket, request: LdapMsg) -> Result<Vec<LdapMsg>> {
     let (mut codec, mut buffer, mut responses) = (LdapCodec::default(), BytesMut::new(), Vec::new());
     let id = request.msgid;
     codec.encode(request, &mut buffer)?;

@@ -30,7 +30,7 @@ mod signing;
 mod socket;
 mod sqlite;
 
-pub use crypto::crypto;
+pub use crypto::seeded_crypto;
 pub use run::{Outcome, inspect, play, run, run_with_check, run_with_mutant};
 
 use super::UnsupportedPlan;
@@ -38,11 +38,13 @@ use crate::plan::{Plan, StepAction};
 
 /// Returns the first part of a plan that turmoil mode cannot run.
 pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
-    super::first_unsupported(plan, "turmoil", |verb| !matches!(verb, StepAction::Traffic(_)))
+    super::first_unsupported(plan, "turmoil", |action| !matches!(action, StepAction::Traffic(_)))
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{run_with_mutant as run_planted, unsupported as cannot};
+pub use self::{
+    join_cluster as join, run_with_mutant as run_planted, seeded_crypto as crypto, unsupported as cannot,
+};
 #[doc(hidden)]
-pub use crate::client::{Gateway, LdapConnection, PeerLinks, join};
+pub use crate::client::{Gateway, LdapConnection, PeerLinks, join_cluster};

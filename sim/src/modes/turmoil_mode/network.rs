@@ -14,10 +14,10 @@ use symbolon_server::pki::tls;
 use symbolon_server::runtime::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
 use turmoil::net::TcpListener;
 
-use super::capture::{self, ExchangeId, Outcome, Traffic};
+use super::capture::{self, ExchangeId, ExchangeOutcome, TrafficEvent};
 use super::clock::true_ms;
 use super::host_state::HostState;
-use super::network_faults::{ExchangeFaults, NetworkFaults, bytes_of};
+use super::network_faults::{ExchangeFaults, NetworkFaults, request_frame};
 use super::record::TraceEvent;
 use super::socket::Socket;
 use crate::checks::PeerChannel;
@@ -43,7 +43,7 @@ struct PeerDial(Arc<NetworkFaults>);
 impl Dial for PeerDial {
     fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let silent = self.0.has_silent_address(&host).then_some(None);
-        Box::pin(tcp::race(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
+        Box::pin(tcp::race_connections(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
             match address {
                 Some(host) => SimDial.dial(host, port).await,
                 None => std::future::pending().await,
@@ -77,8 +77,8 @@ impl Listen for SimListener {
 }
 
 /// The HTTP client of production, over streams of the simulation.
-pub(super) fn http(network: Arc<NetworkFaults>) -> HttpNet {
-    let trust = tls::client(None).expect("to trust nobody takes no file");
+pub(super) fn http_client(network: Arc<NetworkFaults>) -> HttpNet {
+    let trust = tls::node_client_config(None).expect("to trust nobody takes no file");
     HttpNet::new(Arc::new(PeerDial(network)), trust)
 }
 
@@ -95,37 +95,41 @@ impl Net for FaultyNet {
         let (host, network, inner) = (self.host.clone(), self.faults.clone(), self.inner.clone());
         Box::pin(async move {
             let at_ms = true_ms();
-            let (is_query, frame) = (request.path == QUERY_PATH, bytes_of(&request).to_vec());
+            let (is_query, frame) = (request.path == QUERY_PATH, request_frame(&request).to_vec());
             host.record.add(
                 at_ms,
                 host.index,
                 if is_query { TraceEvent::Query(frame) } else { TraceEvent::Sent(frame) },
             );
-            network.capture(bytes_of(&request));
-            let faults = network.sample(host.index, &request, at_ms);
+            network.capture_frame(request_frame(&request));
+            let faults = network.sample_faults(host.index, &request, at_ms);
             let id = capture::next_exchange();
-            capture::emit(|| Traffic::Requested { id, link: faults.link, frame: bytes_of(&request).to_vec() });
-            let way = channel_of(&host, &request);
+            capture::emit(|| TrafficEvent::Requested {
+                id,
+                link: faults.link,
+                frame: request_frame(&request).to_vec(),
+            });
+            let channel = channel_of(&host, &request);
             let timeout = request.timeout;
             let outcome =
                 tokio::time::timeout(timeout, send_with_faults(id, faults, &network, &inner, request)).await;
-            let outcome = outcome.unwrap_or_else(|_| Err(fault("the request timed out")));
-            capture_end(id, &outcome, faults.damage_reply.alters(), at_ms, timeout);
+            let outcome = outcome.unwrap_or_else(|_| Err(net_error("the request timed out")));
+            capture_end(id, &outcome, faults.damage_reply.alters_bytes(), at_ms, timeout);
             match &outcome {
                 Ok(reply) if is_query => host.record.add(true_ms(), host.index, TraceEvent::Query(reply.clone())),
                 Ok(reply) => {
                     host.record.add(true_ms(), host.index, TraceEvent::Returned(reply.clone()));
-                    if let Some(way) = way {
+                    if let Some(channel) = channel {
                         host.record.add(
                             true_ms(),
                             faults.link.1,
-                            TraceEvent::Admitted { from: host.index, asked_ms: at_ms, way },
+                            TraceEvent::Admitted { from: host.index, asked_ms: at_ms, way: channel },
                         );
                     }
                 }
                 Err(NetError { status: Some(status), .. }) if !is_query => {
                     let time_left = timeout.saturating_sub(Duration::from_millis(true_ms() - at_ms));
-                    network.note_refusal(faults.link, *status, time_left);
+                    network.record_refusal(faults.link, *status, time_left);
                     host.record.add(true_ms(), host.index, TraceEvent::Refused);
                 }
                 Err(_) => {}
@@ -155,8 +159,12 @@ async fn send_with_faults(
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_millis(late_ms)).await;
             let (copy, at_ms, timeout) = (capture::next_exchange(), true_ms(), duplicate.timeout);
-            capture::emit(|| Traffic::Duplicated { id: copy, of: id });
-            capture::emit(|| Traffic::Dispatched { id: copy, frame: bytes_of(&duplicate).to_vec(), corrupt: false });
+            capture::emit(|| TrafficEvent::Duplicated { id: copy, of: id });
+            capture::emit(|| TrafficEvent::Dispatched {
+                id: copy,
+                frame: request_frame(&duplicate).to_vec(),
+                corrupt: false,
+            });
             capture_end(copy, &inner.exchange(duplicate).await, false, at_ms, timeout);
         });
     }
@@ -169,7 +177,11 @@ async fn send_with_faults(
     }
     let (Payload::Body(frame) | Payload::Header(frame)) = &mut request.payload;
     faults.damage_request.apply(frame);
-    capture::emit(|| Traffic::Dispatched { id, frame: frame.clone(), corrupt: faults.damage_request.alters() });
+    capture::emit(|| TrafficEvent::Dispatched {
+        id,
+        frame: frame.clone(),
+        corrupt: faults.damage_request.alters_bytes(),
+    });
     let outcome = inner.exchange(request).await;
     if matches!(outcome, Err(NetError { status: None, reason: None, .. })) && network.state().hosts[to].is_silent {
         std::future::pending::<()>().await;
@@ -198,24 +210,24 @@ pub(super) async fn wait_unclogged(network: &NetworkFaults, link: (usize, usize)
 fn capture_end(id: ExchangeId, result: &Result<Vec<u8>, NetError>, corrupt: bool, begun_ms: u64, timeout: Duration) {
     capture::emit(|| {
         let outcome = match result {
-            Ok(_) => Outcome::Replied { corrupt },
-            Err(NetError { status: Some(_), reason, .. }) => Outcome::Refused(*reason),
-            Err(NetError { reason: Some(reason), .. }) => Outcome::ReplyRefused(*reason),
-            Err(_) if Duration::from_millis(true_ms() - begun_ms) >= timeout => Outcome::Dropped,
-            Err(_) => Outcome::Disconnected,
+            Ok(_) => ExchangeOutcome::Replied { corrupt },
+            Err(NetError { status: Some(_), reason, .. }) => ExchangeOutcome::Refused(*reason),
+            Err(NetError { reason: Some(reason), .. }) => ExchangeOutcome::ReplyRefused(*reason),
+            Err(_) if Duration::from_millis(true_ms() - begun_ms) >= timeout => ExchangeOutcome::Dropped,
+            Err(_) => ExchangeOutcome::Disconnected,
         };
-        Traffic::Finished { id, outcome }
+        TrafficEvent::Finished { id, outcome }
     });
 }
 
 async fn drop_message(id: ExchangeId, silently: bool) -> Result<Vec<u8>, NetError> {
-    capture::emit(|| Traffic::Finished { id, outcome: Outcome::Dropped });
+    capture::emit(|| TrafficEvent::Finished { id, outcome: ExchangeOutcome::Dropped });
     if silently {
         std::future::pending::<()>().await;
     }
-    Err(fault("the message was lost"))
+    Err(net_error("the message was lost"))
 }
 
-fn fault(problem: &str) -> NetError {
+fn net_error(problem: &str) -> NetError {
     NetError { status: None, reason: None, problem: problem.into() }
 }

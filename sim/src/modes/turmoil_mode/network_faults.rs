@@ -19,7 +19,7 @@ use crate::runner::actions::flip_bit;
 const LINK_STREAM: u64 = 300;
 const MAX_CAPTURED_FRAMES: usize = 48;
 /// The keys of the draws for a request. Key 1 decides the loss of its reply, and key 2 whether a loss is silent.
-const KEYS: MessageKeys =
+const RNG_KEYS: MessageKeys =
     MessageKeys { loss: 0, duplicate: 3, duplicate_delay: 4, slow: 5, slow_delay: 6, latency: 7 };
 
 /// The source of the delays, losses and damage that exchanges between nodes suffer.
@@ -55,19 +55,19 @@ pub(super) struct ExchangeFaults {
     /// If the request is duplicated, the delay of the second copy.
     pub twice_ms: Option<u64>,
     pub slow_ms: u64,
-    pub damage_request: Damage,
-    pub damage_reply: Damage,
+    pub damage_request: FrameDamage,
+    pub damage_reply: FrameDamage,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Damage {
+pub(super) struct FrameDamage {
     flipped: Option<KeyedRng>,
     truncated: Option<KeyedRng>,
 }
 
 impl NetworkFaults {
     pub(super) fn new(plan: &Plan, reseed: Option<Reseed>) -> NetworkFaults {
-        let rng = ReseedableRng { rng: KeyedRng::of(plan.seed, 50).at(LINK_STREAM), reseed };
+        let rng = ReseedableRng { rng: KeyedRng::new(plan.seed, 50).at(LINK_STREAM), reseed };
         NetworkFaults { profile: plan.weather, rng, nodes: plan.nodes.clone(), state: Mutex::default() }
     }
 
@@ -76,7 +76,7 @@ impl NetworkFaults {
     }
 
     /// Decides what happens to the exchange that this node begins now.
-    pub(super) fn sample(&self, from: usize, request: &PeerRequest, at_ms: u64) -> ExchangeFaults {
+    pub(super) fn sample_faults(&self, from: usize, request: &PeerRequest, at_ms: u64) -> ExchangeFaults {
         let host = request.origin.trim_start_matches("http://");
         let to = self.nodes.iter().position(|node| node == host).unwrap_or(from);
         let mut state = self.state();
@@ -86,7 +86,7 @@ impl NetworkFaults {
         let rng = self.rng.at_ms(at_ms).at((from * 1000 + to) as u64).at(*number);
         let is_faulty = !state.is_healed;
         let occurs = |at: u64, rate: u64| is_faulty && rng.at(at).permille(rate);
-        let damage = |at: u64| Damage {
+        let damage = |at: u64| FrameDamage {
             flipped: occurs(at, self.profile.corrupt).then(|| rng.at(at + 1)),
             truncated: occurs(at + 2, self.profile.truncated).then(|| rng.at(at + 3)),
         };
@@ -95,8 +95,8 @@ impl NetworkFaults {
             latency_ms: (0, 0),
             ..message_rates(&self.profile, self.profile.lost_requests, !is_faulty)
         };
-        let delivery = rates.draw_with_keys(rng, KEYS);
-        let bytes = bytes_of(request).len();
+        let delivery = rates.generate_with_keys(rng, RNG_KEYS);
+        let bytes = request_frame(request).len();
         let queue_ms = if is_faulty { state.bandwidth.wait_ms((from, to), bytes, &self.profile, at_ms) } else { 0 };
         ExchangeFaults {
             link: (from, to),
@@ -112,13 +112,13 @@ impl NetworkFaults {
 
     /// Records the status with which an exchange was refused. One that arrives at the sender's timeout is ignored,
     /// because the sender may have given up already.
-    pub(super) fn note_refusal(&self, link: (usize, usize), status: u16, time_left: Duration) {
+    pub(super) fn record_refusal(&self, link: (usize, usize), status: u16, time_left: Duration) {
         if matches!(status, 401 | 403) && time_left > Duration::from_millis(10) {
             self.state().refusing.insert(link);
         }
     }
 
-    pub(super) fn capture(&self, frame: &[u8]) {
+    pub(super) fn capture_frame(&self, frame: &[u8]) {
         let mut state = self.state();
         if state.is_healed {
             return;
@@ -141,12 +141,12 @@ impl NetworkFaults {
     }
 
     pub(super) fn is_clogged(&self, link: (usize, usize)) -> bool {
-        self.state().clogged.has(link)
+        self.state().clogged.has_fault(link)
     }
 }
 
-impl Damage {
-    pub(super) fn alters(&self) -> bool {
+impl FrameDamage {
+    pub(super) fn alters_bytes(&self) -> bool {
         self.flipped.is_some() || self.truncated.is_some()
     }
 
@@ -160,7 +160,7 @@ impl Damage {
     }
 }
 
-pub(super) fn bytes_of(request: &PeerRequest) -> &[u8] {
+pub(super) fn request_frame(request: &PeerRequest) -> &[u8] {
     let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
     frame
 }

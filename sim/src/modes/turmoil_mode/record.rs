@@ -6,10 +6,10 @@ use symbolon_core::replica::{Fact, Row};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use super::capture::Traffic;
+use super::capture::TrafficEvent;
 use crate::checks::{DiskContinuity, PeerChannel};
 use crate::history::WriteOutcome;
-use crate::modes::Step;
+use crate::modes::TraceStep;
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
 /// other bytes.
@@ -40,10 +40,10 @@ pub(super) enum TraceEvent {
     LogoutSent { app: String, token: String },
     Secrets(Vec<[u8; 32]>),
     // Captured only if the run has a history.
-    Traffic(Traffic),
+    Traffic(TrafficEvent),
 }
 
-pub(super) struct Entry {
+pub(super) struct TraceEntry {
     pub at_ms: u64,
     pub node: usize,
     pub what: TraceEvent,
@@ -53,9 +53,9 @@ pub(super) struct TraceLog(Mutex<TraceState>);
 
 struct TraceState {
     hasher: blake3::Hasher,
-    unseen: Vec<Entry>,
+    unseen: Vec<TraceEntry>,
     /// Every step of the run's trace, if steps are kept.
-    steps: Option<Vec<Step>>,
+    steps: Option<Vec<TraceStep>>,
 }
 
 impl TraceLog {
@@ -66,7 +66,7 @@ impl TraceLog {
     }
 
     /// Every step of the run's trace, if steps are kept.
-    pub(super) fn steps(&self) -> Vec<Step> {
+    pub(super) fn steps(&self) -> Vec<TraceStep> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).steps.clone().unwrap_or_default()
     }
 
@@ -75,7 +75,7 @@ impl TraceLog {
         match &what {
             TraceEvent::Logged(fact) => inner.hash_bytes(at_ms, node, format!("{fact:?}").as_bytes()),
             TraceEvent::Sent(frame) | TraceEvent::Returned(frame) | TraceEvent::Query(frame) => {
-                inner.hash_bytes(at_ms, node, tail(frame))
+                inner.hash_bytes(at_ms, node, frame_tail(frame))
             }
             TraceEvent::Ended => inner.hash_bytes(at_ms, node, b"ended"),
             TraceEvent::Refused => inner.hash_bytes(at_ms, node, b"refused"),
@@ -87,7 +87,7 @@ impl TraceLog {
             TraceEvent::Secrets(_) | TraceEvent::StorageViolation(_) | TraceEvent::Admitted { .. } => {}
             TraceEvent::WriteEnded(_) | TraceEvent::WritesFailed | TraceEvent::Torn(_) | TraceEvent::Traffic(_) => {}
         }
-        inner.unseen.push(Entry { at_ms, node, what });
+        inner.unseen.push(TraceEntry { at_ms, node, what });
     }
 
     /// Adds bytes to the hash of the run, without passing them to the checks.
@@ -97,11 +97,11 @@ impl TraceLog {
 
     /// Adds a forged frame to the hash of the run, under a node whose process did not send it.
     pub(super) fn hash_frame(&self, at_ms: u64, node: usize, frame: &[u8]) {
-        self.hash_bytes(at_ms, node, tail(frame));
+        self.hash_bytes(at_ms, node, frame_tail(frame));
     }
 
     /// Takes out the events that the checks have not seen yet.
-    pub(super) fn take(&self) -> Vec<Entry> {
+    pub(super) fn take_unchecked(&self) -> Vec<TraceEntry> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unseen)
     }
 
@@ -110,7 +110,7 @@ impl TraceLog {
     }
 }
 
-fn tail(frame: &[u8]) -> &[u8] {
+fn frame_tail(frame: &[u8]) -> &[u8] {
     &frame[frame.len().saturating_sub(FRAME_TAIL)..]
 }
 
@@ -123,7 +123,7 @@ impl TraceState {
         if let Some(steps) = &mut self.steps {
             let words = std::str::from_utf8(what).map_or_else(|_| "frame".to_owned(), str::to_owned);
             let what = format!("{}.{:03} n{} {words}", at_ms / 1000, at_ms % 1000, node + 1);
-            steps.push(Step { what, hash: *self.hasher.finalize().as_bytes() });
+            steps.push(TraceStep { what, hash: *self.hasher.finalize().as_bytes() });
         }
     }
 }

@@ -39,7 +39,7 @@ impl RequestCounter {
         }
     }
 
-    pub(super) fn wrote(&mut self, bytes: &[u8]) {
+    pub(super) fn count_response(&mut self, bytes: &[u8]) {
         let is_served = match bytes.strip_prefix(b"HTTP/1.1 ") {
             Some([b'2', ..]) => true,
             // A page refuses a caller who is not signed in with a redirect.
@@ -48,7 +48,7 @@ impl RequestCounter {
             _ => return,
         };
         if let Some(request) = self.pending.take() {
-            self.tally.add(if is_served { "served" } else { "refused" }, &request);
+            self.tally.increment(if is_served { "served" } else { "refused" }, &request);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Result;
 
-use super::caller::{HttpCaller, status};
+use super::caller::{HttpCaller, error_status};
 use super::event_loop::TurmoilWorld;
 use crate::checks::Failure;
 use crate::client::CallResult;
@@ -46,14 +46,14 @@ impl TurmoilWorld {
     }
 
     /// Processes the responses that the client host has received.
-    pub(super) fn take_answers(&mut self) {
+    pub(super) fn process_responses(&mut self) {
         let answers = std::mem::take(&mut *self.answers.lock().unwrap_or_else(PoisonError::into_inner));
         for (number, answer) in answers {
             let Some((node, uptime)) = self.call_uptimes.remove(&number) else { continue };
             // Answers may go into the run's hash, because everything random in them comes from the seed.
             let text = answer.as_ref().map_or_else(|error| format!("{error:#}"), |result| format!("{result:?}"));
             self.record.hash_bytes(self.at_ms, node, text.as_bytes());
-            let is_answered = answer.as_ref().map_or_else(|error| status(error).is_some(), |_| true);
+            let is_answered = answer.as_ref().map_or_else(|error| error_status(error).is_some(), |_| true);
             self.answered += u64::from(is_answered && self.run.open.contains_key(&number));
             if answer.as_ref().is_err_and(|error| error.is::<TimeoutError>()) {
                 self.on_timeout(node, number, uptime);
@@ -71,7 +71,7 @@ impl TurmoilWorld {
         let Some(open) = self.run.open.get(&number) else { return };
         if self.is_active(node) && uptime == self.uptime(node) {
             let what = format!("no response to the request: {}", open.verb.title());
-            self.run.checks.fail(Failure { check: CHECK_NAME, at_ms: self.at_ms, node: Some(node), what });
+            self.run.checks.record_failure(Failure { check: CHECK_NAME, at_ms: self.at_ms, node: Some(node), what });
         }
     }
 }

@@ -6,7 +6,7 @@ use super::event_loop::TurmoilWorld;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
 use crate::model::LogicalOutcome;
-use crate::modes::Step;
+use crate::modes::TraceStep;
 use crate::plan::Plan;
 use crate::runner::phases::{self, Verdict};
 
@@ -16,7 +16,7 @@ pub struct Outcome {
     /// The result in terms of the plan's names, for comparing modes.
     pub sense: LogicalOutcome,
     /// Every step of the trace, if they were asked for.
-    pub steps: Vec<Step>,
+    pub steps: Vec<TraceStep>,
     /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
     /// The number of frames that peers answered over a replica link, and not over HTTP.
@@ -41,8 +41,8 @@ pub fn run_with_check(
 ) -> Verdict {
     let mut world = TurmoilWorld::new(plan, mutant, RunMode::Plain);
     world.run.checks.add(name, check);
-    let ended = phases::play(&mut world, mutant);
-    phases::verdict(&mut world.run, ended, world.record.hash())
+    let ended = phases::run_all_phases(&mut world, mutant);
+    phases::build_verdict(&mut world.run, ended, world.record.hash())
 }
 
 /// Runs a plan, perhaps reseeded, and records its history and details.
@@ -50,16 +50,16 @@ pub fn inspect(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>
     let mut world = TurmoilWorld::new(plan, mutant, reseed.map_or(RunMode::Plain, RunMode::Reseeded));
     world.record_history();
     world.with_recorder(|recorder| recorder.record_details());
-    let ended = phases::play(&mut world, mutant);
-    phases::verdict(&mut world.run, ended, world.record.hash())
+    let ended = phases::run_all_phases(&mut world, mutant);
+    phases::build_verdict(&mut world.run, ended, world.record.hash())
 }
 
 /// Runs a plan with an optional mutant. Reseeding does not change TCP segment latencies, which come from turmoil's
 /// own generator.
 pub fn play(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> Outcome {
     let mut world = TurmoilWorld::new(plan, mutant, run_mode);
-    let ended = phases::play(&mut world, mutant);
-    let verdict = phases::verdict(&mut world.run, ended, world.record.hash());
+    let ended = phases::run_all_phases(&mut world, mutant);
+    let verdict = phases::build_verdict(&mut world.run, ended, world.record.hash());
     let (sense, steps, lasted_ms) = (phases::logical_outcome(&world), world.record.steps(), world.at_ms);
     Outcome { sense, steps, answered: world.answered, linked: world.linked, lasted_ms, verdict }
 }

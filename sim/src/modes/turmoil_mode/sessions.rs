@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use symbolon_core::crdt::{Incarnation, NodeId};
 use symbolon_core::crypto::{PublicPoint, node_id};
-use symbolon_core::link::{FRAME_BYTES, Party, Secrets};
+use symbolon_core::link::{FRAME_BYTES, HandshakeParty, Secrets};
 use symbolon_core::state::PinnedPeer;
 use symbolon_server::cluster::link::{Session, Sessions, is_member};
 use symbolon_server::net::dial::Stream;
@@ -66,7 +66,7 @@ impl SessionRegistry {
     }
 
     /// Puts an attacker between these nodes, or removes one if `stays` is false.
-    pub(super) fn relay(&self, links: &[(usize, usize)], stays: bool) {
+    pub(super) fn set_interception(&self, links: &[(usize, usize)], stays: bool) {
         let mut inner = self.inner();
         for (one, other) in links {
             let times = inner.relayed.entry((*one.min(other), *one.max(other))).or_default();
@@ -82,7 +82,7 @@ impl SessionRegistry {
     async fn open(&self, caller: &HostState, called: &PublicPoint, place: &str) -> io::Result<OutboundSession> {
         let mut stream = Socket::connect(place).await?;
         let to = self.nodes.iter().position(|node| address(node) == place).unwrap_or(caller.index);
-        let (number, exporter, is_relayed) = self.begin(caller.keys().gossip_key(), (caller.index, to));
+        let (number, exporter, is_relayed) = self.begin_session(caller.keys().gossip_key(), (caller.index, to));
         stream.write_u64(number).await?;
         let mut presented: PublicPoint = [0; 65];
         stream.read_exact(&mut presented).await?;
@@ -92,7 +92,7 @@ impl SessionRegistry {
         }
     }
 
-    fn begin(&self, caller: PublicPoint, (from, to): (usize, usize)) -> (u64, [u8; 32], bool) {
+    fn begin_session(&self, caller: PublicPoint, (from, to): (usize, usize)) -> (u64, [u8; 32], bool) {
         let mut inner = self.inner();
         inner.last += 1;
         let number = inner.last;
@@ -200,7 +200,7 @@ async fn relay_bytes(mut caller: DuplexStream, mut called: Socket, on_accept: im
 
 /// An attacker connects to a node with the identity of another one. Either they do not know the link secret, or they
 /// know it, and give the ids of both ends the other way round.
-pub(super) async fn intrude(caller: Arc<HostState>, called: Arc<HostState>, swapped: bool) {
+pub(super) async fn impersonate_node(caller: Arc<HostState>, called: Arc<HostState>, swapped: bool) {
     let asked_ms = true_ms();
     let outcome = tokio::time::timeout(INTRUSION_TIMEOUT, is_admitted(&caller, &called, swapped)).await;
     if matches!(outcome, Ok(Ok(true))) {
@@ -220,9 +220,9 @@ async fn is_admitted(caller: &HostState, called: &HostState, swapped: bool) -> i
     };
     let cluster = called.config.cluster_id();
     let (hello, waiting) =
-        Party { secrets: &secrets, cluster, own, incarnation: Incarnation(1), peer, exporter }.hello();
+        HandshakeParty { secrets: &secrets, cluster, own, incarnation: Incarnation(1), peer, exporter }.hello();
     stream.write_all(&hello).await?;
     let mut answer = [0; FRAME_BYTES];
     stream.read_exact(&mut answer).await?;
-    Ok(waiting.take(&answer).is_ok())
+    Ok(waiting.verify_reply(&answer).is_ok())
 }

@@ -15,40 +15,40 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::ToSocketAddrs;
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::capture::{self, StreamId, Traffic};
+use super::capture::{self, StreamId, TrafficEvent};
 use super::requests::RequestCounter;
 
 /// A stream, or `None` once a crash has closed it.
-type Slot = Mutex<Option<TcpStream>>;
+type StreamSlot = Mutex<Option<TcpStream>>;
 /// A host, and the number of one of its connections.
-type Key = (IpAddr, u64);
+type ConnectionKey = (IpAddr, u64);
 
 thread_local! {
     /// The open connections of the simulation on this thread.
-    static OPEN: RefCell<BTreeMap<Key, Weak<Slot>>> = const { RefCell::new(BTreeMap::new()) };
-    static OPENED: Cell<u64> = const { Cell::new(0) };
+    static OPEN_CONNECTIONS: RefCell<BTreeMap<ConnectionKey, Weak<StreamSlot>>> = const { RefCell::new(BTreeMap::new()) };
+    static CONNECTION_COUNTER: Cell<u64> = const { Cell::new(0) };
     static IS_CRASHING: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Runs `crash`, which drops all tasks of one host.
 pub(super) fn close_in_order(crash: impl FnOnce()) {
-    struct Reset;
-    impl Drop for Reset {
+    struct CrashFlagGuard;
+    impl Drop for CrashFlagGuard {
         fn drop(&mut self) {
             IS_CRASHING.set(false);
         }
     }
-    let _reset = Reset;
+    let _reset = CrashFlagGuard;
     IS_CRASHING.set(true);
     crash();
 }
 
 /// One end of a connection.
 pub(super) struct Socket {
-    key: Key,
+    key: ConnectionKey,
     /// The direction in which this end writes.
     outgoing: StreamId,
-    slot: Arc<Slot>,
+    slot: Arc<StreamSlot>,
     pub requests: Option<RequestCounter>,
 }
 
@@ -60,7 +60,7 @@ impl Socket {
     pub(super) async fn accept(listener: &TcpListener) -> io::Result<(Socket, SocketAddr)> {
         let (stream, peer) = listener.accept().await?;
         let socket = Socket::new(stream)?;
-        capture::emit(|| Traffic::Accepted(socket.outgoing));
+        capture::emit(|| TrafficEvent::Accepted(socket.outgoing));
         Ok((socket, peer))
     }
 
@@ -70,9 +70,9 @@ impl Socket {
 
     fn new(stream: TcpStream) -> io::Result<Socket> {
         let outgoing = (stream.local_addr()?, stream.peer_addr()?);
-        let key = (outgoing.0.ip(), OPENED.replace(OPENED.get() + 1));
+        let key = (outgoing.0.ip(), CONNECTION_COUNTER.replace(CONNECTION_COUNTER.get() + 1));
         let slot = Arc::new(Mutex::new(Some(stream)));
-        OPEN.with_borrow_mut(|open| open.insert(key, Arc::downgrade(&slot)));
+        OPEN_CONNECTIONS.with_borrow_mut(|open| open.insert(key, Arc::downgrade(&slot)));
         Ok(Socket { key, outgoing, slot, requests: None })
     }
 
@@ -90,7 +90,7 @@ impl Drop for Socket {
     fn drop(&mut self) {
         let host = self.key.0;
         let keys = if IS_CRASHING.get() { (host, 0)..=(host, u64::MAX) } else { self.key..=self.key };
-        let closing: Vec<_> = OPEN.with_borrow_mut(|open| open.extract_if(keys, |_, _| true).collect());
+        let closing: Vec<_> = OPEN_CONNECTIONS.with_borrow_mut(|open| open.extract_if(keys, |_, _| true).collect());
         for slot in closing.into_iter().filter_map(|(_, slot)| slot.upgrade()) {
             lock(&slot).take();
         }
@@ -107,7 +107,7 @@ impl AsyncRead for Socket {
         let outcome = self.poll(|stream| stream.poll_read(context, buffer));
         if let count @ 1.. = buffer.filled().len() - before {
             self.requests.iter_mut().for_each(|requests| requests.read(&buffer.filled()[before..]));
-            capture::emit(|| Traffic::Read((self.outgoing.1, self.outgoing.0), count));
+            capture::emit(|| TrafficEvent::Read((self.outgoing.1, self.outgoing.0), count));
         }
         outcome
     }
@@ -117,8 +117,8 @@ impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let outcome = self.poll(|stream| stream.poll_write(context, bytes));
         if let Poll::Ready(Ok(count)) = outcome {
-            self.requests.iter_mut().for_each(|requests| requests.wrote(bytes));
-            capture::emit(|| Traffic::Written(self.outgoing, bytes[..count].to_vec()));
+            self.requests.iter_mut().for_each(|requests| requests.count_response(bytes));
+            capture::emit(|| TrafficEvent::Written(self.outgoing, bytes[..count].to_vec()));
         }
         outcome
     }
@@ -132,6 +132,6 @@ impl AsyncWrite for Socket {
     }
 }
 
-fn lock(slot: &Slot) -> MutexGuard<'_, Option<TcpStream>> {
+fn lock(slot: &StreamSlot) -> MutexGuard<'_, Option<TcpStream>> {
     slot.lock().unwrap_or_else(PoisonError::into_inner)
 }

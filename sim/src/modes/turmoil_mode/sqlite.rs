@@ -23,9 +23,9 @@ use super::record::{TraceEvent, TraceLog};
 use crate::plan::KeyedRng;
 
 /// A file system in memory, which is used if it has this much free space.
-const MEMORY: (&str, u64) = ("/dev/shm", 1 << 30);
+const RAM_DISK: (&str, u64) = ("/dev/shm", 1 << 30);
 const DATABASE: &str = "symbolon.db";
-const PEERS: &str = "identity.peers";
+const PEERS_FILE: &str = "identity.peers";
 
 pub(super) struct SqliteDisk {
     pub storage: SqliteStorage,
@@ -48,10 +48,11 @@ pub(super) struct SqliteDisk {
 
 impl SqliteDisk {
     pub(super) fn new(node: usize, record: Arc<TraceLog>) -> SqliteDisk {
-        let has_space = rustix::fs::statvfs(MEMORY.0).is_ok_and(|space| space.f_bavail * space.f_frsize >= MEMORY.1);
-        let in_memory = has_space.then(|| TempDir::with_prefix_in("symbolon-sim-", MEMORY.0).ok()).flatten();
+        let has_space =
+            rustix::fs::statvfs(RAM_DISK.0).is_ok_and(|space| space.f_bavail * space.f_frsize >= RAM_DISK.1);
+        let in_memory = has_space.then(|| TempDir::with_prefix_in("symbolon-sim-", RAM_DISK.0).ok()).flatten();
         let directory = in_memory.unwrap_or_else(|| TempDir::new().expect("the temporary directory is writable"));
-        let [database, peers] = [DATABASE, PEERS].map(|name| directory.path().join(name));
+        let [database, peers] = [DATABASE, PEERS_FILE].map(|name| directory.path().join(name));
         SqliteDisk {
             // The clock only names damaged files, and the node never sees those names.
             storage: SqliteStorage::new(database, peers, Arc::new(SystemClock::default())),
@@ -74,7 +75,7 @@ impl SqliteDisk {
     }
 
     /// Fails the run if `action` fails.
-    fn require(&mut self, action: impl FnOnce(&mut SqliteDisk) -> Result<()>) {
+    fn run_or_fail(&mut self, action: impl FnOnce(&mut SqliteDisk) -> Result<()>) {
         if let Err(error) = action(self) {
             let what = format!("{error:#}").replace(&*self.path("").to_string_lossy(), "");
             self.record.add(0, self.node, TraceEvent::StorageViolation(what));
@@ -82,48 +83,48 @@ impl SqliteDisk {
     }
 
     pub(super) fn open(&mut self, model: &Disk, auditor: &StoreVerifier) -> Result<RecoveredRows, StoreError> {
-        self.require(|disk| if disk.follow(model)? { disk.restore(auditor) } else { Ok(()) });
+        self.run_or_fail(|disk| if disk.sync_with_model(model)? { disk.restore(auditor) } else { Ok(()) });
         let mut loaded = Disk::new();
         let opened = self.storage.open_database(|row| testkit::write(&mut loaded, vec![row.clone()]));
         let (database, recovered) = opened.inspect_err(|error| {
             if !(self.is_damaged && error.is_corrupt()) {
-                self.require(|_| Err(anyhow!("the node cannot open its database: {error}")));
+                self.run_or_fail(|_| Err(anyhow!("the node cannot open its database: {error}")));
             }
         })?;
         // Fields of the meta row that the replica skips make no difference.
         if let Some(value) = loaded.get_mut(&(Table::Meta, row::META_KEY.to_vec())) {
-            *value = row::read_meta(value).map(|meta| row::meta(&meta)).unwrap_or_default();
+            *value = row::read_meta(value).map(|meta| row::encode_meta(&meta)).unwrap_or_default();
         }
         let mut tables = Table::ALL.into_iter().chain([Table::Imports]);
-        self.wrong_table = tables.find(|table| rows_of(&loaded, *table).ne(rows_of(model, *table)));
-        self.require(|_| Ok(database.connection().pragma_update(None, "synchronous", "OFF")?));
+        self.wrong_table = tables.find(|table| table_rows(&loaded, *table).ne(table_rows(model, *table)));
+        self.run_or_fail(|_| Ok(database.connection().pragma_update(None, "synchronous", "OFF")?));
         (self.database, self.scrubs) = (Some(database), 0);
         Ok(recovered)
     }
 
     /// Closes the database, and rebuilds the files if a step has replaced the simulated disk. Returns true if so.
-    fn follow(&mut self, model: &Disk) -> Result<bool> {
+    fn sync_with_model(&mut self, model: &Disk) -> Result<bool> {
         self.close();
         if self.rows == *model {
             return Ok(false);
         }
         *self = SqliteDisk::new(self.node, self.record.clone());
-        let pins = rows_of(model, Table::Pinned).map(|(key, value)| (key.clone(), value.clone()));
-        store::write_peers(&self.path(PEERS), pins)?;
+        let pins = table_rows(model, Table::Pinned).map(|(key, value)| (key.clone(), value.clone()));
+        store::write_peers(&self.path(PEERS_FILE), pins)?;
         self.database = Some(self.storage.open_database(|_| ())?.0);
-        self.commit(&testkit::rows(model).collect::<Vec<_>>());
+        self.commit(&testkit::disk_rows(model).collect::<Vec<_>>());
         self.close();
         Ok(true)
     }
 
     /// Passes a database that is marked as restored through the code of `symbolon backup` and `symbolon restore`.
     fn restore(&mut self, auditor: &StoreVerifier) -> Result<()> {
-        let made = rows_of(&self.rows, Table::Meta).find_map(|(_, meta)| row::read_meta(meta).ok()?.put_back);
+        let made = table_rows(&self.rows, Table::Meta).find_map(|(_, meta)| row::read_meta(meta).ok()?.put_back);
         let Some(made) = made else { return Ok(()) };
         let (path, copy) = (self.path(DATABASE), self.path("backup.db"));
-        store::copy(&path, &copy, auditor)?;
-        let stopped = LockedDatabase::take(&path)?;
-        stopped.mark_members(&copy, true)?;
+        store::copy_database(&path, &copy, auditor)?;
+        let stopped = LockedDatabase::acquire(&path)?;
+        stopped.mark_members_unverified(&copy, true)?;
         stopped.restore(&copy, made)?;
         if let Some(owner) = stopped.owner() {
             ensure!(store::is_unconfirmed(&path, owner)?, "a restored database is not marked as unconfirmed");
@@ -134,7 +135,7 @@ impl SqliteDisk {
     }
 
     pub(super) fn commit(&mut self, rows: &[Row]) {
-        self.require(|disk| {
+        self.run_or_fail(|disk| {
             if let Some(table) = disk.wrong_table {
                 return Err(anyhow!("the node runs on rows of table {} that it did not commit", table.name()));
             }
@@ -145,8 +146,8 @@ impl SqliteDisk {
     }
 
     /// Writes an audit entry that belongs to no batch.
-    pub(super) fn note(&mut self, row: Row) {
-        self.require(|disk| disk.write(&[row]));
+    pub(super) fn write_audit_row(&mut self, row: Row) {
+        self.run_or_fail(|disk| disk.write(&[row]));
     }
 
     fn write(&mut self, rows: &[Row]) -> Result<()> {
@@ -155,7 +156,7 @@ impl SqliteDisk {
         for entry in entries {
             // A handover assigns IDs outside any commit, and a peer may send those entries back.
             let handed_over = "SELECT 1 FROM audit WHERE entry_id = ?1 AND CAST(line AS TEXT) ->> 'node' IS NULL";
-            if let Some(key) = AuditKey::of(0, &entry)
+            if let Some(key) = AuditKey::from_encoded(0, &entry)
                 && (!self.replicated.insert(key)
                     || database.connection().prepare_cached(handed_over)?.exists([key.1])?)
             {
@@ -167,8 +168,8 @@ impl SqliteDisk {
     }
 
     /// Makes a transaction fail at its last statement. The next start shows whether any of its rows remained.
-    pub(super) fn fail(&mut self, rows: &[Row]) {
-        self.require(|disk| {
+    pub(super) fn fail_transaction(&mut self, rows: &[Row]) {
+        self.run_or_fail(|disk| {
             let database = disk.database.as_mut().context("the database is closed")?;
             let trigger = "CREATE TEMP TRIGGER fault BEFORE INSERT ON meta BEGIN SELECT RAISE(ABORT, 'full'); END";
             database.connection().execute_batch(trigger)?;
@@ -180,7 +181,7 @@ impl SqliteDisk {
     /// Checks the database and searches its audit log, at doubling intervals to keep long runs cheap.
     pub(super) fn scrub(&mut self, auditor: &StoreVerifier) {
         self.scrubs += 1;
-        self.require(|disk| {
+        self.run_or_fail(|disk| {
             let Some(database) = disk.database.as_ref().filter(|_| disk.scrubs.is_power_of_two()) else {
                 return Ok(());
             };
@@ -215,12 +216,12 @@ impl SqliteDisk {
 
     pub(super) fn set_aside(&mut self) {
         self.close();
-        self.require(|disk| {
+        self.run_or_fail(|disk| {
             disk.storage.set_aside()?;
             ensure!(disk.is_damaged, "an undamaged database was set aside");
             Ok(())
         });
-        (self.rows, self.audit) = (testkit::after_loss(&self.rows), Vec::new());
+        (self.rows, self.audit) = (testkit::disk_after_loss(&self.rows), Vec::new());
         self.replicated.clear();
         (self.is_damaged, self.has_checksums) = (false, false);
     }
@@ -229,7 +230,7 @@ impl SqliteDisk {
     pub(super) fn crash(&mut self) {
         if let Some(database) = self.database.take() {
             let option = DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE;
-            self.require(|_| Ok(database.connection().set_db_config(option, true).map(drop)?));
+            self.run_or_fail(|_| Ok(database.connection().set_db_config(option, true).map(drop)?));
         }
     }
 
@@ -240,24 +241,25 @@ impl SqliteDisk {
     }
 
     /// Damages a random row of a random table, and returns the row as it was.
-    pub(super) fn tear(&mut self, model: &Disk, chance: KeyedRng) -> Option<Row> {
-        self.require(|disk| disk.follow(model).map(drop));
-        let tables: Vec<_> = Table::ALL.into_iter().filter(|table| rows_of(model, *table).next().is_some()).collect();
-        let table = *tables.get(chance.at(0).below(tables.len() as u64) as usize)?;
-        let index = chance.at(1).below(rows_of(model, table).count() as u64);
-        let (key, value) = rows_of(model, table).nth(index as usize)?;
-        self.require(|disk| disk.damage(table.name(), key, chance));
+    pub(super) fn corrupt_random_row(&mut self, model: &Disk, rng: KeyedRng) -> Option<Row> {
+        self.run_or_fail(|disk| disk.sync_with_model(model).map(drop));
+        let tables: Vec<_> =
+            Table::ALL.into_iter().filter(|table| table_rows(model, *table).next().is_some()).collect();
+        let table = *tables.get(rng.at(0).below(tables.len() as u64) as usize)?;
+        let index = rng.at(1).below(table_rows(model, table).count() as u64);
+        let (key, value) = table_rows(model, table).nth(index as usize)?;
+        self.run_or_fail(|disk| disk.corrupt_row(table.name(), key, rng));
         (self.is_damaged, self.has_checksums) = (true, false);
         Some(Row { table, key: key.clone(), value: Some(value.clone()) })
     }
 
-    fn damage(&self, table: &str, key: &[u8], chance: KeyedRng) -> Result<()> {
+    fn corrupt_row(&self, table: &str, key: &[u8], rng: KeyedRng) -> Result<()> {
         let connection = Connection::open(self.path(DATABASE))?;
         let update = |change: &str| format!("UPDATE {table} SET {change} WHERE key = ?1");
         let flip_bit = |column: &str| {
             let select = format!("SELECT {column} FROM {table} WHERE key = ?1");
             let mut bytes: Vec<u8> = connection.query_row(&select, [key], |row| row.get(0))?;
-            let bit = chance.at(3).below(8 * bytes.len() as u64) as usize;
+            let bit = rng.at(3).below(8 * bytes.len() as u64) as usize;
             bytes[bit / 8] ^= 1 << (bit % 8);
             connection.execute(&format!("UPDATE OR REPLACE {table} SET {column} = ?2 WHERE key = ?1"), (key, bytes))
         };
@@ -266,7 +268,7 @@ impl SqliteDisk {
             connection
                 .execute_batch(&format!("PRAGMA writable_schema = ON; {change}; PRAGMA writable_schema = RESET"))
         };
-        match self.has_checksums.then(|| chance.at(2).below(6)) {
+        match self.has_checksums.then(|| rng.at(2).below(6)) {
             Some(0) => flip_bit("key")?,
             Some(1) => flip_bit("value")?,
             Some(2) => connection.execute(&update("value = substr(value, 1, length(value) / 2)"), [key])?,
@@ -281,6 +283,6 @@ impl SqliteDisk {
     }
 }
 
-fn rows_of(disk: &Disk, table: Table) -> impl Iterator<Item = (&Vec<u8>, &Vec<u8>)> {
+fn table_rows(disk: &Disk, table: Table) -> impl Iterator<Item = (&Vec<u8>, &Vec<u8>)> {
     disk.range((table, Vec::new())..).map_while(move |((of, key), value)| (*of == table).then_some((key, value)))
 }

@@ -100,14 +100,14 @@ impl Auth {
 }
 
 impl CreateClients {
-    pub(crate) fn numbered(&self) -> impl Iterator<Item = String> + '_ {
+    pub(crate) fn client_names(&self) -> impl Iterator<Item = String> + '_ {
         (1..=self.count).map(|number| format!("{}-{number}", self.prefix))
     }
 
     /// The clients one by one, as if each had a step of its own.
-    pub fn each(&self) -> impl Iterator<Item = CreateClient> + '_ {
+    pub fn individual_steps(&self) -> impl Iterator<Item = CreateClient> + '_ {
         let one =
             |client| CreateClient { client, auth: self.auth, scope: self.scope.clone(), ..CreateClient::default() };
-        self.numbered().map(one)
+        self.client_names().map(one)
     }
 }

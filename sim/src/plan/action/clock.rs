@@ -54,13 +54,13 @@ impl SkipTime {
         2 * plan.gossip.heartbeat_ms() + 1_500
     }
 
-    pub(crate) fn hops(&self) -> u64 {
+    pub(crate) fn hop_count(&self) -> u64 {
         if self.running { self.span.ms().div_ceil(Self::MAX_HOP_MS).max(1) } else { 1 }
     }
 
     /// The time of the run between the first hop and the last.
     pub fn duration_ms(&self, plan: &Plan) -> u64 {
-        (self.hops() - 1) * Self::uptime_ms(plan)
+        (self.hop_count() - 1) * Self::uptime_ms(plan)
     }
 }
 

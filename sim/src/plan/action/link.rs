@@ -1,5 +1,5 @@
-//! Faults of the replica links, which are connections that members keep to each other, and of the secret that members
-//! prove on those links.
+//! Actions that attack replica links (the persistent connections between members), or that rotate or lose the shared
+//! link secret.
 
 use serde::{Deserialize, Serialize};
 

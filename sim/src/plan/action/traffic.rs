@@ -26,7 +26,7 @@ fn four() -> usize {
 
 impl Traffic {
     /// How long the traffic lasts, in a short run or in a full one.
-    pub fn lasts(&self, short: bool) -> Span {
+    pub fn duration(&self, short: bool) -> Span {
         self.short.filter(|_| short).unwrap_or(self.span)
     }
 }

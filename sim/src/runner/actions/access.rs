@@ -6,17 +6,17 @@ use symbolon_core::admin::SetDenial;
 
 use super::{Action, ActionDefinition, client};
 use crate::client::Call;
-use crate::client::api::segment;
+use crate::client::api::path_segment;
 use crate::plan::action::{AllowApp, DenyApp, RestrictApp};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
 fn set_denial(names: &NameBindings, client: &str, user: &str, denied: bool) -> Option<StepRequest> {
     let (client, user) = (names.client(client)?.id.clone(), user.to_owned());
-    let path = format!("{}/denied/{}", client::path(&client), segment(&user));
+    let path = format!("{}/denied/{}", client::path(&client), path_segment(&user));
     let method = if denied { Method::PUT } else { Method::DELETE };
     let question = SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
-    Some(StepRequest::operator(question, method, path, Value::Null).observed_as(Call::SetDenial {
+    Some(StepRequest::admin_change(question, method, path, Value::Null).observed_as(Call::SetDenial {
         client,
         user,
         denied,
@@ -55,6 +55,6 @@ impl ActionDefinition for RestrictApp {
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let (client, groups) = (names.client(&self.client)?.id.clone(), self.groups.clone());
-        Some(client::edit(&client, json!({ "for": groups })).observed_as(Call::Restrict { client, groups }))
+        Some(client::edit_request(&client, json!({ "for": groups })).observed_as(Call::Restrict { client, groups }))
     }
 }

@@ -21,9 +21,9 @@ pub(super) fn path(id: &str) -> String {
 }
 
 /// Changes these fields of a client's profile.
-pub(super) fn edit(id: &str, profile: Value) -> StepRequest {
+pub(super) fn edit_request(id: &str, profile: Value) -> StepRequest {
     let question = admin::EditClient { id: id.to_owned(), profile: profile.clone() };
-    StepRequest::operator(question, Method::PATCH, path(id), profile)
+    StepRequest::admin_change(question, Method::PATCH, path(id), profile)
 }
 
 impl ActionDefinition for CreateClient {
@@ -37,15 +37,16 @@ impl ActionDefinition for CreateClient {
         let created = move |NewClientCredentials { id, secret }: NewClientCredentials| {
             Ok(CallResult::Client(create.with_credentials(id, secret.map(|secret| secret.to_string()))))
         };
-        let ask = StepRequest::admin_with_result(admin::CreateClient(self.profile()), created, self.order());
-        Some(ask.on_success(move |names, result| names.created(name, result)))
+        let ask = StepRequest::admin_with_result(admin::CreateClient(self.profile()), created, self.admin_request());
+        Some(ask.on_success(move |names, result| names.record_client(name, result)))
     }
 }
 
 impl ActionDefinition for CreateClients {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("create {} clients, starting with {}-1", self.count, self.prefix))
-            .names(self.numbered().take(MAX_CLIENTS).map(|name| NameRef::Makes("client", name.into())).collect())
+        Action::new(format!("create {} clients, starting with {}-1", self.count, self.prefix)).with_names(
+            self.client_names().take(MAX_CLIENTS).map(|name| NameRef::Makes("client", name.into())).collect(),
+        )
     }
 
     fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
@@ -66,7 +67,7 @@ impl ActionDefinition for EditClient {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let fields = [("client_name", &self.name), ("scope", &self.scope)].into_iter();
         let profile = fields.filter_map(|(field, value)| Some((field.to_owned(), json!(value.as_ref()?)))).collect();
-        Some(edit(&names.client(&self.client)?.id, profile))
+        Some(edit_request(&names.client(&self.client)?.id, profile))
     }
 }
 
@@ -105,7 +106,7 @@ impl ActionDefinition for DeleteClient {
         let id = names.client(&self.client)?.id.clone();
         let question = admin::DeleteClient { id: id.clone() };
         Some(
-            StepRequest::operator(question, Method::DELETE, path(&id), Value::Null)
+            StepRequest::admin_change(question, Method::DELETE, path(&id), Value::Null)
                 .observed_as(Call::DeleteClient(id)),
         )
     }

@@ -15,7 +15,7 @@ impl ActionDefinition for StepClock {
             .simulated_only(Some(REAL_CLOCKS))
             .with_effect(move |nodes, node| {
                 let step = nodes.step_clock(node, self.by.0);
-                nodes.after(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
             })
     }
 }
@@ -26,7 +26,7 @@ impl ActionDefinition for FreezeClock {
             .simulated_only(Some(REAL_CLOCKS))
             .with_effect(move |nodes, node| {
                 let step = nodes.freeze_clock(node);
-                nodes.after(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
             })
     }
 }
@@ -44,10 +44,10 @@ impl ActionDefinition for SkipTime {
             let hop = |nodes: &mut dyn Nodes, span_ms| {
                 nodes.stage().into_iter().for_each(|stage| conditions::skip_time(stage, span_ms));
             };
-            let hop_ms = self.span.ms() / self.hops();
-            hop(nodes, hop_ms + self.span.ms() % self.hops());
-            for number in 1..self.hops() {
-                nodes.after(Some(Span::of_ms(number * Self::uptime_ms(nodes.plan()))), move |nodes| {
+            let hop_ms = self.span.ms() / self.hop_count();
+            hop(nodes, hop_ms + self.span.ms() % self.hop_count());
+            for number in 1..self.hop_count() {
+                nodes.schedule_fault_end(Some(Span::from_ms(number * Self::uptime_ms(nodes.plan()))), move |nodes| {
                     hop(nodes, hop_ms)
                 });
             }
@@ -73,7 +73,7 @@ impl ActionDefinition for BootClock {
             conditions::set_host(stage, node, |host| host.boot_error_ms = Some(error_ms));
             stage.start(node);
             if let fault @ Some(_) = stage.faults(node).clock_fault {
-                nodes.after(self.lasts, move |nodes| nodes.right_clock(node, fault));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, fault));
             }
         })
     }

@@ -25,7 +25,7 @@ impl ActionDefinition for SetClusterKey {
         let key = names.keys.get(&self.key)?;
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
         let question = SetWrappingKey { key: (*key).into() };
-        Some(StepRequest::operator(question, Method::PUT, "/api/admin/keys/cluster", body))
+        Some(StepRequest::admin_change(question, Method::PUT, "/api/admin/keys/cluster", body))
     }
 }
 
@@ -43,13 +43,13 @@ impl ActionDefinition for SeedAll {
 impl ActionDefinition for Expel {
     fn action(&self) -> Action<'_> {
         Action::new(format!("expel {}", self.node))
-            .node(&self.node)
+            .with_node(&self.node)
             .simulated_only(Some("live clusters have no cluster key"))
     }
 
     /// An expelled node never comes back, so it must not be among the nodes that heal.
     fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let heals = plan.place(&self.node).is_some_and(|index| plan.heals(index));
+        let heals = plan.node_index(&self.node).is_some_and(|index| plan.heals(index));
         heals.then(|| {
             format!("{} is expelled permanently and cannot heal; list only the other nodes in `heals`", self.node)
         })
@@ -63,7 +63,7 @@ impl ActionDefinition for Expel {
         let said: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(sign).collect();
         let texts: Vec<String> = said.iter().map(|said| URL_SAFE_NO_PAD.encode(said.to_bytes())).collect();
         let body = json!({ "statements": texts });
-        let ask = StepRequest::operator(
+        let ask = StepRequest::admin_change(
             SubmitStatements(said.clone()),
             Method::POST,
             "/api/admin/members/statements",
@@ -84,7 +84,7 @@ impl ActionDefinition for Leave {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::operator(admin::Leave, Method::POST, "/api/admin/members/leave", Value::Null))
+        Some(StepRequest::admin_change(admin::Leave, Method::POST, "/api/admin/members/leave", Value::Null))
     }
 }
 
@@ -94,18 +94,18 @@ impl ActionDefinition for RotateKey {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::operator(RotateSigningKey, Method::POST, "/api/admin/keys/rotate", Value::Null))
+        Some(StepRequest::admin_change(RotateSigningKey, Method::POST, "/api/admin/keys/rotate", Value::Null))
     }
 }
 
 impl ActionDefinition for WithdrawKey {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("withdraw the signing key of {}", self.of)).node(&self.of)
+        Action::new(format!("withdraw the signing key of {}", self.of)).with_node(&self.of)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let kid = names.signer.clone()?;
         let path = format!("/api/admin/keys/{kid}");
-        Some(StepRequest::operator(WithdrawSigningKey { kid }, Method::DELETE, path, Value::Null))
+        Some(StepRequest::admin_change(WithdrawSigningKey { kid }, Method::DELETE, path, Value::Null))
     }
 }

@@ -6,9 +6,11 @@ use symbolon_core::oauth::{self, Authorization, GrantConsent};
 
 use super::{Action, ActionDefinition};
 use crate::client::api::{Client, Session};
-use crate::client::{Call, CallResult, ReplicaClient, authorization_query, code_in, redemption_form, refresh_form};
+use crate::client::{
+    Call, CallResult, ReplicaClient, authorization_query, extract_code, redemption_form, refresh_form,
+};
 use crate::plan::action::{Authorize, Redeem, Refresh, TakeBack};
-use crate::runner::names::{Issued, NameBindings};
+use crate::runner::names::{IssuedCredential, NameBindings};
 use crate::runner::request::StepRequest;
 
 /// Requests a code directly from a replica, and grants consent if the step allows it.
@@ -26,7 +28,7 @@ async fn authorize(
         answer = replica.request(authorize(&next.context("the consent request is not valid for this user")?)).await?;
     }
     match answer {
-        Authorization::Back(address) => code_in(&address).map(CallResult::Code),
+        Authorization::Back(address) => extract_code(&address).map(CallResult::Code),
         Authorization::Post { .. } => bail!("the response is a form post instead of a redirect"),
         Authorization::SignIn { .. } => bail!("sign-in is required"),
         Authorization::Consent(_) => bail!("the app requires the user's consent"),
@@ -63,7 +65,7 @@ impl ActionDefinition for Authorize {
         let name = self.code.clone();
         Some(ask.observed_as(call).on_success(move |names, result| {
             if let CallResult::Code(value) = result {
-                names.codes.insert(name, Issued { value: value.clone(), client: id });
+                names.codes.insert(name, IssuedCredential { value: value.clone(), client: id });
             }
         }))
     }
@@ -75,14 +77,14 @@ impl ActionDefinition for Redeem {
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let Issued { value, client: id } = names.codes.get(&self.code)?.clone();
+        let IssuedCredential { value, client: id } = names.codes.get(&self.code)?.clone();
         let (client, name) = (names.clients.get(&id)?.clone(), self.code.clone());
         let mut form = redemption_form(&value);
         form.retain(|(name, _)| !(client.without_pkce && *name == "code_verifier"));
-        let ask = StepRequest::tokens(&client, form).observed_as(Call::Redeem { client, code: value });
+        let ask = StepRequest::token_request(&client, form).observed_as(Call::Redeem { client, code: value });
         Some(ask.on_success(move |names, result| {
             if let CallResult::Tokens { refresh: Some(value), .. } = result {
-                let first = Issued { value: value.clone(), client: id };
+                let first = IssuedCredential { value: value.clone(), client: id };
                 names.refreshes.entry(name).or_insert((first, None));
             }
         }))
@@ -97,10 +99,10 @@ impl ActionDefinition for Refresh {
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
-        let (Issued { value, client: id }, copy) = names.refreshes.get(&self.code)?.clone();
+        let (IssuedCredential { value, client: id }, copy) = names.refreshes.get(&self.code)?.clone();
         let token = copy.filter(|_| self.stolen).unwrap_or(value);
         let (client, how) = (names.clients.get(&id)?.clone(), self.clone());
-        let ask = StepRequest::tokens(&client, refresh_form(&token));
+        let ask = StepRequest::token_request(&client, refresh_form(&token));
         let ask = ask.observed_as(Call::Refresh { client, token: token.clone(), how: how.clone() });
         Some(ask.on_success(move |names, result| {
             let CallResult::Tokens { refresh: Some(value), .. } = result else { return };
@@ -127,7 +129,7 @@ impl ActionDefinition for TakeBack {
         let ask = StepRequest::new(
             (client.clone(), session.clone()),
             |replica, (client, session)| async move {
-                let user = replica.ask(OpenSession { cookie: session.secret() }).await?.user;
+                let user = replica.try_request(OpenSession { cookie: session.secret() }).await?.user;
                 replica.request(oauth::RevokeConsent { user, client }).await?;
                 Ok(CallResult::Done)
             },

@@ -6,7 +6,7 @@ use symbolon_core::admin::{PutItem, RemoveItem};
 use symbolon_core::state::{CollectionInfo, CollectionValue, Scope};
 
 use super::{Action, ActionDefinition};
-use crate::client::api::segment;
+use crate::client::api::path_segment;
 use crate::plan::action::{DefineScope, Put, Remove, RemoveScope};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
@@ -18,25 +18,25 @@ use crate::runner::request::StepRequest;
 /// A message that lists the collections that exist.
 fn parse_object_path(name: &str) -> Result<(&'static CollectionInfo, &str), String> {
     let found = name.split_once('/').and_then(|(collection, id)| {
-        let (kind, _) = CollectionInfo::plain().find(|(kind, _)| kind.name == collection)?;
+        let (kind, _) = CollectionInfo::crud_collections().find(|(kind, _)| kind.name == collection)?;
         Some((kind, id))
     });
     found.ok_or_else(|| {
-        let collections: Vec<&str> = CollectionInfo::plain().map(|(kind, _)| kind.name).collect();
+        let collections: Vec<&str> = CollectionInfo::crud_collections().map(|(kind, _)| kind.name).collect();
         let collections = collections.join(", ");
         format!("`{name}` is not of the form COLLECTION/ID, such as `scopes/read`; the collections are {collections}")
     })
 }
 
-fn put((kind, id): (&'static CollectionInfo, &str), fields: &Value) -> StepRequest {
-    let path = format!("/api/admin/{}/{}", kind.name, segment(id));
+fn put_request((kind, id): (&'static CollectionInfo, &str), fields: &Value) -> StepRequest {
+    let path = format!("/api/admin/{}/{}", kind.name, path_segment(id));
     let question = PutItem { kind, id: id.to_owned(), fields: fields.clone() };
-    StepRequest::operator(question, Method::PUT, path, fields.clone())
+    StepRequest::admin_change(question, Method::PUT, path, fields.clone())
 }
 
 fn remove((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
-    let path = format!("/api/admin/{}/{}", kind.name, segment(id));
-    StepRequest::operator(RemoveItem { kind, id: id.to_owned() }, Method::DELETE, path, Value::Null)
+    let path = format!("/api/admin/{}/{}", kind.name, path_segment(id));
+    StepRequest::admin_change(RemoveItem { kind, id: id.to_owned() }, Method::DELETE, path, Value::Null)
 }
 
 impl ActionDefinition for DefineScope {
@@ -45,7 +45,10 @@ impl ActionDefinition for DefineScope {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(put((CollectionInfo::of(Scope::COLLECTION)?, &self.scope), &json!({ "description": self.description })))
+        Some(put_request(
+            (CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope),
+            &json!({ "description": self.description }),
+        ))
     }
 }
 
@@ -55,7 +58,7 @@ impl ActionDefinition for RemoveScope {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(remove((CollectionInfo::of(Scope::COLLECTION)?, &self.scope)))
+        Some(remove((CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope)))
     }
 }
 
@@ -69,7 +72,7 @@ impl ActionDefinition for Put {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(put(parse_object_path(&self.member).ok()?, &self.fields))
+        Some(put_request(parse_object_path(&self.member).ok()?, &self.fields))
     }
 }
 

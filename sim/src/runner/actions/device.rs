@@ -26,7 +26,7 @@ impl ActionDefinition for Device {
             client.clone(),
             |replica, client| async move {
                 let presentation = client_request(&client, vec![("scope", "openid")]);
-                let started = replica.ask(AuthorizeDevice { presentation, address: ADDRESS.into() }).await?;
+                let started = replica.try_request(AuthorizeDevice { presentation, address: ADDRESS.into() }).await?;
                 let (device_code, user_code) = (started.device_code, started.user_code);
                 Ok(CallResult::Device(DeviceCodes { device_code, user_code, expires_in_s: started.expires_in }))
             },
@@ -57,9 +57,9 @@ impl ActionDefinition for AnswerDevice {
         let ask = StepRequest::new(
             (client.clone(), codes.user_code.clone(), session.clone(), allows),
             |replica, (client, typed, session, allows)| async move {
-                replica.ask(FindDevice { typed: typed.clone() }).await?;
-                let session = replica.ask(OpenSession { cookie: session.secret() }).await?;
-                replica.ask(oauth::AnswerDevice { typed, client, session, allows }).await?;
+                replica.try_request(FindDevice { typed: typed.clone() }).await?;
+                let session = replica.try_request(OpenSession { cookie: session.secret() }).await?;
+                replica.try_request(oauth::AnswerDevice { typed, client, session, allows }).await?;
                 Ok(CallResult::Done)
             },
             |api, (client, typed, session, allows)| async move {
@@ -79,7 +79,7 @@ impl ActionDefinition for PollDevice {
         let (client, codes) = names.devices.get(&self.device)?;
         let call = DeviceCall::Poll { device: self.device.clone() };
         Some(
-            StepRequest::tokens(names.clients.get(client)?, poll_form(&codes.device_code))
+            StepRequest::token_request(names.clients.get(client)?, poll_form(&codes.device_code))
                 .observed_as(Call::Device(call)),
         )
     }

@@ -12,7 +12,7 @@ impl ActionDefinition for LoseDisk {
     fn action(&self) -> Action<'_> {
         Action::new(format!("lose the disk{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.exchange_disk(node, None);
-            nodes.after(self.lasts, move |nodes| nodes.start(node));
+            nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
     }
 }
@@ -28,7 +28,7 @@ impl ActionDefinition for LoseFile {
             .simulated_only(Some("live clusters have no cluster key"))
             .with_effect(move |nodes, node| {
                 nodes.lose_file(node, self.file, !self.restored);
-                nodes.after(self.lasts, move |nodes| nodes.start(node));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
             })
     }
 }
@@ -47,8 +47,8 @@ impl ActionDefinition for RestoreBackup {
             .needs("backup", &self.backup)
             .with_effect(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
                 true => {
-                    recovery::observe(nodes, node, RecoveryStep::Copied);
-                    nodes.after(self.lasts, move |nodes| nodes.start(node));
+                    recovery::report_recovery_step(nodes, node, RecoveryStep::Copied);
+                    nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
                 }
                 false => nodes.skip("no such backup"),
             })
@@ -64,7 +64,7 @@ impl ActionDefinition for SlowDisk {
             )
             .with_effect(move |nodes, node| {
                 nodes.slow_disk(node, self.by);
-                nodes.after(self.lasts, move |nodes| nodes.slow_disk(node, Span::default()));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.slow_disk(node, Span::default()));
             })
     }
 }
@@ -77,7 +77,7 @@ impl ActionDefinition for FailDisk {
             }
             nodes.fail_disk(node, true);
             let incarnation = nodes.incarnation(node);
-            nodes.after(self.lasts, move |nodes| {
+            nodes.schedule_fault_end(self.lasts, move |nodes| {
                 if nodes.incarnation(node) == incarnation && nodes.runs(node) {
                     nodes.kill(node);
                     nodes.start(node);
@@ -91,7 +91,7 @@ impl ActionDefinition for TearDisk {
     fn action(&self) -> Action<'_> {
         Action::new(format!("tear a disk write{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.tear_disk(node);
-            nodes.after(self.lasts, move |nodes| nodes.start(node));
+            nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
     }
 }

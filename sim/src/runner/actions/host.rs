@@ -23,7 +23,7 @@ impl ActionDefinition for SlowLink {
         let title = format!("slow the link to {} KiB/s{}", self.kib_per_s, for_suffix(self.lasts));
         Action::new(title).simulated_only(NOT_LIVE).with_effect(move |nodes, node| {
             set_host(nodes, node, |host| host.kib_per_s = Some(self.kib_per_s));
-            nodes.after(self.lasts, move |nodes| set_host(nodes, node, |host| host.kib_per_s = None));
+            nodes.schedule_fault_end(self.lasts, move |nodes| set_host(nodes, node, |host| host.kib_per_s = None));
         })
     }
 }
@@ -33,7 +33,7 @@ impl ActionDefinition for FillDisk {
         Action::new(format!("fill the disk{}", for_suffix(self.lasts))).simulated_only(NOT_LIVE).with_effect(
             move |nodes, node| {
                 set_host(nodes, node, |host| host.is_disk_full = true);
-                nodes.after(self.lasts, move |nodes| {
+                nodes.schedule_fault_end(self.lasts, move |nodes| {
                     nodes.stage().into_iter().for_each(|stage| free_disk(stage, node))
                 });
             },

@@ -20,7 +20,7 @@ const FORGED_SEQ_OFFSET: u64 = 100_000;
 
 impl ForgeDots {
     fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) {
-        let Some(of) = stage.plan().place(&self.of) else { return };
+        let Some(of) = stage.plan().node_index(&self.of) else { return };
         let (attacker, author) = (stage.member(node), stage.member(of));
         let Some((signer, view)) = attacker.signing_key().zip(author.view.as_ref()) else {
             return stage.skip("one of the two nodes has never run");
@@ -41,7 +41,7 @@ impl ForgeDots {
             let nodes = &stage.plan().nodes;
             let what = format!("claims a change by {} {how}", nodes[of]);
             let scope = format!("forged at {} by {} {label}", stage.at_ms(), nodes[node]);
-            let scope = stage.run_mut().said.unused(scope);
+            let scope = stage.run_mut().said.unique_scope_name(scope);
             let (shows, seq, description) = (Detectability::Always, last_seq + FORGED_SEQ_OFFSET, scope.clone());
             let claim = ForgerySpec { what, shows, replica, seq, scope, description, stamp: now, mark, sent: now };
             broadcast_forgery(stage, node, &claim);
@@ -62,7 +62,7 @@ impl Equivocate {
             let (what, shows) = ("has different contents for different nodes".to_owned(), Detectability::Never);
             let (scope, description, mark) = (self.scope.clone(), format!("version {}", version + 1), mark.clone());
             let claim = ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp: now, mark, sent: now };
-            if let Some(to) = stage.plan().place(to).filter(|to| *to != node) {
+            if let Some(to) = stage.plan().node_index(to).filter(|to| *to != node) {
                 send_forgery(stage, node, to, &claim);
             }
         }
@@ -77,7 +77,7 @@ fn inject_false_time(stage: &mut dyn SimulatedCluster, node: usize, name: &str, 
     };
     let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
     let scope = format!("{name} at {} by {}", stage.at_ms(), stage.plan().nodes[node]);
-    let scope = stage.run_mut().said.unused(scope);
+    let scope = stage.run_mut().said.unique_scope_name(scope);
     let (what, shows, description) = (what.to_owned(), Detectability::Never, scope.clone());
     broadcast_forgery(
         stage,
@@ -89,7 +89,7 @@ fn inject_false_time(stage: &mut dyn SimulatedCluster, node: usize, name: &str, 
 impl ActionDefinition for ForgeDots {
     fn action(&self) -> Action<'_> {
         Action::new(format!("forge changes by {}", self.of))
-            .node(&self.of)
+            .with_node(&self.of)
             .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
     }
 }
@@ -97,7 +97,7 @@ impl ActionDefinition for ForgeDots {
 impl ActionDefinition for Equivocate {
     fn action(&self) -> Action<'_> {
         Action::new(format!("send {} conflicting versions of scope {}", self.to.join(" "), self.scope))
-            .names(self.to.iter().map(|node| NameRef::Node(node)).collect())
+            .with_names(self.to.iter().map(|node| NameRef::Node(node)).collect())
             .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
     }
 
@@ -123,9 +123,9 @@ impl ActionDefinition for LieAboutTime {
 
 impl ActionDefinition for Clone {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("start a clone of {}", self.of)).node(&self.of).with_effect(move |nodes, node| {
+        Action::new(format!("start a clone of {}", self.of)).with_node(&self.of).with_effect(move |nodes, node| {
             let Some(stage) = nodes.stage() else { return };
-            if let Some(of) = stage.plan().place(&self.of)
+            if let Some(of) = stage.plan().node_index(&self.of)
                 && !stage.begin_as(node, of)
             {
                 stage.skip("there is no disk to copy, or the clone is already running");

@@ -9,7 +9,9 @@ use symbolon_core::state::PinnedPeer;
 use symbolon_core::testkit;
 
 use super::{Action, ActionDefinition};
-use crate::client::{AdminRequest, Admission, Applicant, Call, CallResult, NodeInvitation, ReplicaClient, join};
+use crate::client::{
+    AdminRequest, Admission, Applicant, Call, CallResult, NodeInvitation, ReplicaClient, join_cluster,
+};
 use crate::plan::action::{InviteNode, Join, RevokeNodeInvitation};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
@@ -47,11 +49,11 @@ async fn join_core(
     let NodeInvitation::Core(invitation, _) = invitation else {
         bail!("the invitation was created in another simulation mode")
     };
-    let mut node = testkit::peer(&applicant.keys, &applicant.config);
+    let mut node = testkit::peer_info(&applicant.keys, &applicant.config);
     node.terms.inviter = Some(invitation.fingerprint);
     let (key, signed, own) = (invitation.key(&applicant.crypto), join_message(&node), node.node);
     let (by_invitation, by_newcomer) = (key.sign(&signed), applicant.keys.signer().sign(&signed));
-    replica.ask(admin::Join { node, invitation: key.public(), by_invitation, by_newcomer }).await?;
+    replica.try_request(admin::Join { node, invitation: key.public(), by_invitation, by_newcomer }).await?;
     let view = replica.view().context("the node is down")?;
     let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != own);
     let peers = members.map(|record| {
@@ -98,7 +100,7 @@ impl ActionDefinition for RevokeNodeInvitation {
         let (question, path) =
             (admin::RevokeNodeInvitation { id: id.clone() }, format!("/api/admin/members/invitations/{id}"));
         Some(
-            StepRequest::operator(question, Method::DELETE, path, Value::Null)
+            StepRequest::admin_change(question, Method::DELETE, path, Value::Null)
                 .observed_as(Call::RevokeNodeInvitation(id)),
         )
     }
@@ -107,13 +109,13 @@ impl ActionDefinition for RevokeNodeInvitation {
 impl ActionDefinition for Join {
     fn action(&self) -> Action<'_> {
         Action::new(format!("admit {} with invitation {}", self.node, self.invitation))
-            .node(&self.node)
+            .with_node(&self.node)
             .needs("invitation", &self.invitation)
             .simulated_only(SIMULATED_ONLY)
     }
 
     fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let is_member = plan.place(&self.node).is_some_and(|place| !plan.is_newcomer(place));
+        let is_member = plan.node_index(&self.node).is_some_and(|place| !plan.is_newcomer(place));
         is_member
             .then(|| format!("{0} cannot join, because it is not a newcomer: add newcomers = [\"{0}\"]", self.node))
     }
@@ -121,6 +123,6 @@ impl ActionDefinition for Join {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let (applicant, invitation) = (names.applicant.clone()?, names.invitations.get(&self.invitation)?.clone());
         let call = Call::Join { name: self.node.clone(), node: applicant.keys.node(), invitation: invitation.id() };
-        Some(StepRequest::new((applicant, invitation), join_core, join).observed_as(call))
+        Some(StepRequest::new((applicant, invitation), join_core, join_cluster).observed_as(call))
     }
 }

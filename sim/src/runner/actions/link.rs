@@ -1,7 +1,7 @@
 //! Faults of the replica links, which are connections that members keep to each other, and of the secret that members
 //! prove on those links.
 
-use super::network::link;
+use super::network::one_way_link;
 use super::{Action, ActionDefinition, for_suffix};
 use crate::plan::action::{Intrude, LoseSecret, LostSecret, Relay, RollSecret};
 
@@ -21,7 +21,7 @@ impl ActionDefinition for LoseSecret {
         };
         Action::new(format!("{what}{}", for_suffix(self.lasts))).needs_port().with_effect(move |nodes, node| {
             let loss = nodes.lose_secret(node, self.what);
-            nodes.after(self.lasts, move |nodes| nodes.find_secret(node, Some(loss)));
+            nodes.schedule_fault_end(self.lasts, move |nodes| nodes.find_secret(node, Some(loss)));
         })
     }
 }
@@ -30,11 +30,11 @@ impl ActionDefinition for Relay {
     fn action(&self) -> Action<'_> {
         Action::new(format!("attacker intercepts the link to {}{}", self.to, for_suffix(self.lasts)))
             .needs_port()
-            .node(&self.to)
+            .with_node(&self.to)
             .with_effect(move |nodes, node| {
-                let links = link(nodes, node, &self.to);
+                let links = one_way_link(nodes, node, &self.to);
                 nodes.relay(&links, true);
-                nodes.after(self.lasts, move |nodes| nodes.relay(&links, false));
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.relay(&links, false));
             })
     }
 }
@@ -44,9 +44,9 @@ impl ActionDefinition for Intrude {
         let how = if self.swapped { "with swapped IDs" } else { "without the secret" };
         Action::new(format!("attacker connects to {} as this node, {how}", self.to))
             .needs_port()
-            .node(&self.to)
+            .with_node(&self.to)
             .with_effect(move |nodes, node| {
-                for (from, to) in link(nodes, node, &self.to) {
+                for (from, to) in one_way_link(nodes, node, &self.to) {
                     nodes.intrude(from, to, self.swapped);
                 }
             })

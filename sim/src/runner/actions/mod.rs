@@ -74,23 +74,23 @@ impl<'a> Action<'a> {
         Action { subject: Some(subject), ..self }
     }
 
-    fn node(self, name: &'a str) -> Action<'a> {
-        self.names(vec![NameRef::Node(name)])
+    fn with_node(self, name: &'a str) -> Action<'a> {
+        self.with_names(vec![NameRef::Node(name)])
     }
 
     fn needs_port(self) -> Action<'a> {
-        self.names(vec![NameRef::Port])
+        self.with_names(vec![NameRef::Port])
     }
 
     fn needs(self, kind: &'static str, name: &'a str) -> Action<'a> {
-        self.names(vec![NameRef::Needs(kind, name)])
+        self.with_names(vec![NameRef::Needs(kind, name)])
     }
 
     fn creates(self, kind: &'static str, name: &'a str) -> Action<'a> {
-        self.names(vec![NameRef::Makes(kind, name.into())])
+        self.with_names(vec![NameRef::Makes(kind, name.into())])
     }
 
-    fn names(mut self, names: Vec<NameRef<'a>>) -> Action<'a> {
+    fn with_names(mut self, names: Vec<NameRef<'a>>) -> Action<'a> {
         self.names.extend(names);
         self
     }
@@ -107,7 +107,7 @@ impl<'a> Action<'a> {
         Action { effect: Box::new(act), ..self }
     }
 
-    pub fn act(&self, nodes: &mut dyn Nodes, node: usize) {
+    pub fn apply(&self, nodes: &mut dyn Nodes, node: usize) {
         (self.effect)(nodes, node);
     }
 }

@@ -10,20 +10,20 @@ use crate::runner::nodes::{Links, Nodes};
 
 impl Partition {
     /// The links that are cut.
-    fn links(&self, nodes: &[String]) -> Links {
+    fn links_to_cut(&self, nodes: &[String]) -> Links {
         let indices = |group: &Vec<String>| (0..nodes.len()).filter(|node| group.contains(&nodes[*node])).collect();
         faults::partition(&self.groups.iter().map(indices).collect::<Vec<_>>(), nodes.len())
     }
 }
 
-pub(super) fn link(nodes: &dyn Nodes, node: usize, to: &str) -> Links {
-    faults::one_way(&[node], nodes.plan().place(to).as_slice())
+pub(super) fn one_way_link(nodes: &dyn Nodes, node: usize, to: &str) -> Links {
+    faults::one_way(&[node], nodes.plan().node_index(to).as_slice())
 }
 
 /// Cuts links, for a limited time if one is given.
-fn sever(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
+fn cut_links_for(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
     let cut = nodes.sever(&links);
-    nodes.after(lasts, move |nodes| nodes.mend(&links, cut));
+    nodes.schedule_fault_end(lasts, move |nodes| nodes.mend(&links, cut));
 }
 
 /// Flips one bit.
@@ -38,11 +38,11 @@ impl ActionDefinition for Partition {
     fn action(&self) -> Action<'_> {
         let groups: Vec<_> = self.groups.iter().map(|group| group.join(" ")).collect();
         Action::new(format!("partition {}{}", groups.join(" | "), for_suffix(self.lasts)))
-            .names(self.groups.iter().flatten().map(|node| NameRef::Node(node)).collect())
+            .with_names(self.groups.iter().flatten().map(|node| NameRef::Node(node)).collect())
             .once()
             .with_effect(move |nodes, _| {
-                let links = self.links(&nodes.plan().nodes);
-                sever(nodes, links, self.lasts);
+                let links = self.links_to_cut(&nodes.plan().nodes);
+                cut_links_for(nodes, links, self.lasts);
             })
     }
 
@@ -56,10 +56,10 @@ impl ActionDefinition for Partition {
 
 impl ActionDefinition for Cut {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("cut the link to {}{}", self.to, for_suffix(self.lasts))).node(&self.to).with_effect(
+        Action::new(format!("cut the link to {}{}", self.to, for_suffix(self.lasts))).with_node(&self.to).with_effect(
             move |nodes, node| {
-                let links = link(nodes, node, &self.to);
-                sever(nodes, links, self.lasts);
+                let links = one_way_link(nodes, node, &self.to);
+                cut_links_for(nodes, links, self.lasts);
             },
         )
     }
@@ -67,13 +67,13 @@ impl ActionDefinition for Cut {
 
 impl ActionDefinition for Clog {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("delay messages to {}{}", self.to, for_suffix(self.lasts))).node(&self.to).with_effect(
-            move |nodes, node| {
-                let links = link(nodes, node, &self.to);
+        Action::new(format!("delay messages to {}{}", self.to, for_suffix(self.lasts)))
+            .with_node(&self.to)
+            .with_effect(move |nodes, node| {
+                let links = one_way_link(nodes, node, &self.to);
                 nodes.clog(&links);
-                nodes.after(self.lasts, move |nodes| nodes.unclog(&links));
-            },
-        )
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.unclog(&links));
+            })
     }
 }
 
@@ -103,7 +103,7 @@ impl ActionDefinition for Forge {
             let mut bytes = nodes.heard(0).unwrap_or_default();
             match self.what {
                 Forgery::Noise => {
-                    bytes = (0..rng.at(0).below(2000)).map(|at| rng.at(1).at(at).word() as u8).collect();
+                    bytes = (0..rng.at(0).below(2000)).map(|at| rng.at(1).at(at).to_u64() as u8).collect();
                 }
                 Forgery::Oversized => bytes = vec![0x30; MAX_FRAME_BYTES + 1],
                 Forgery::Truncated => bytes.truncate(rng.at(2).below(bytes.len() as u64) as usize),

@@ -14,7 +14,7 @@ use symbolon_core::request::Actor;
 use super::session::session_result;
 use super::{Action, ActionDefinition, NameRef, user};
 use crate::client::api::{Api, Session};
-use crate::client::browser::{Browser, between, redirects_to};
+use crate::client::browser::{Browser, redirects_to, text_between};
 use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall, ReplicaClient};
 use crate::plan::action::{AddFactor, Invite, OpenLink, Reset, UseLink, sent_password};
 use crate::runner::names::NameBindings;
@@ -37,7 +37,7 @@ impl PasswordLink {
     /// Opens the link's URL in a browser, which is redirected to the page for the password.
     async fn open(&self, browser: &mut Browser<'_>) -> Result<()> {
         let reply = browser.get(&format!("{LINK_PATH}/{}", self.value)).await?;
-        if redirects_to(&reply, LINK_PATH) { Ok(()) } else { Err(reply.refused()) }
+        if redirects_to(&reply, LINK_PATH) { Ok(()) } else { Err(reply.to_error()) }
     }
 }
 
@@ -46,13 +46,13 @@ fn create_link(names: &NameBindings, link: &str, user: &str, by: &str, purpose: 
     let ask = StepRequest::new(
         (link.to_owned(), user.to_owned(), purpose, session),
         |replica, (name, user, purpose, session)| async move {
-            let maker = Actor::User(replica.ask(OpenSession { cookie: session.secret() }).await?.user);
-            let created = replica.ask(MakeLink { user: user.clone(), purpose, maker }).await?;
+            let maker = Actor::User(replica.try_request(OpenSession { cookie: session.secret() }).await?.user);
+            let created = replica.try_request(MakeLink { user: user.clone(), purpose, maker }).await?;
             Ok(PasswordLink::result_from_url(&created.ok_or(LoginFault::NotReady)?.address, name, user))
         },
         |api, (name, user, purpose, session)| async move {
             let what = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
-            let path = format!("{}/{what}", user::path(&user));
+            let path = format!("{}/{what}", user::user_path(&user));
             let answer = api.send_json(&session, Method::POST, &path, Value::Null).await?;
             Ok(PasswordLink::result_from_url(
                 answer["link"].as_str().context("the response has no link")?,
@@ -73,19 +73,19 @@ async fn set_password(
     replica: ReplicaClient,
     (link, password, code): (PasswordLink, String, Option<String>),
 ) -> Result<CallResult> {
-    let read = replica.ask(ReadLink { link: link.value.clone().into(), session: None }).await?;
+    let read = replica.try_request(ReadLink { link: link.value.clone().into(), session: None }).await?;
     let session = match (read.ticket, code) {
         (Some(ticket), Some(code)) => {
             let proof = FactorProof::Code(code.into());
-            Some(replica.ask(VerifySecondFactor { ticket: ticket.0, proof }).await?.session)
+            Some(replica.try_request(VerifySecondFactor { ticket: ticket.0, proof }).await?.session)
         }
         // A caller without a second factor submits the password anyway.
         _ => None,
     };
     let PasswordLink { value, user, .. } = link;
     let question = login::UseLink { link: value.into(), user, session, password: password.into() };
-    let session = replica.ask(question).await?;
-    Ok(session_result(&replica.ask(ContinueSession { session }).await?))
+    let session = replica.try_request(question).await?;
+    Ok(session_result(&replica.try_request(ContinueSession { session }).await?))
 }
 
 async fn set_password_http(
@@ -98,36 +98,36 @@ async fn set_password_http(
     if let Some(code) = code.filter(|_| redirects_to(&reply, SECOND_FACTOR_PATH)) {
         let request = format!("to={LINK_PATH}");
         let factor_reply = browser.send(SECOND_FACTOR_PATH, &[("request", &request), ("code", &code)]).await?;
-        ensure!(browser.session().is_some(), factor_reply.refused());
+        ensure!(browser.session().is_some(), factor_reply.to_error());
     }
     let reply = browser.send(LINK_PATH, &[("new", &password)]).await?;
-    ensure!(reply.status == StatusCode::SEE_OTHER, reply.refused());
+    ensure!(reply.status == StatusCode::SEE_OTHER, reply.to_error());
     browser.session().context("the response did not start a session").map(CallResult::Session)
 }
 
 /// Sets up an authenticator app, and types the code that it shows.
 async fn add_factor(replica: ReplicaClient, session: Session) -> Result<CallResult> {
-    let session = replica.ask(OpenSession { cookie: session.secret() }).await?;
-    let started = replica.ask(SetUpAuthenticator { session: session.clone() }).await?;
+    let session = replica.try_request(OpenSession { cookie: session.secret() }).await?;
+    let started = replica.try_request(SetUpAuthenticator { session: session.clone() }).await?;
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
     let code = totp::code(&secret, replica.now().wall);
-    let codes = replica.ask(ConfirmAuthenticator { session, hidden: started.hidden.clone(), code }).await?;
+    let codes = replica.try_request(ConfirmAuthenticator { session, hidden: started.hidden.clone(), code }).await?;
     Ok(CallResult::Codes(codes.iter().map(|code| code.to_string()).collect()))
 }
 
 async fn add_factor_http(api: Api, session: Session) -> Result<CallResult> {
-    let mut browser = Browser::of(&api, &session);
+    let mut browser = Browser::with_session(&api, &session);
     let reply = browser.send(AUTHENTICATOR_PATH, &[]).await?;
     let page = reply.text();
-    let (secret, hidden) = between(&page, "secret=", "&")
-        .zip(between(&page, "name=\"hidden\" value=\"", "\""))
-        .ok_or_else(|| reply.refused())?;
+    let (secret, hidden) = text_between(&page, "secret=", "&")
+        .zip(text_between(&page, "name=\"hidden\" value=\"", "\""))
+        .ok_or_else(|| reply.to_error())?;
     let code = totp::code(&BASE32_NOPAD.decode(secret.as_bytes())?, api.wall());
     let reply =
         browser.send(&format!("{AUTHENTICATOR_PATH}/confirm"), &[("hidden", hidden), ("code", &code)]).await?;
-    ensure!(reply.status == StatusCode::OK, reply.refused());
+    ensure!(reply.status == StatusCode::OK, reply.to_error());
     let page = reply.text();
-    let codes = between(&page, "<pre id=\"codes\">", "</pre>").context("the page has no recovery codes")?;
+    let codes = text_between(&page, "<pre id=\"codes\">", "</pre>").context("the page has no recovery codes")?;
     Ok(CallResult::Codes(codes.lines().map(str::to_owned).collect()))
 }
 
@@ -167,14 +167,14 @@ impl ActionDefinition for OpenLink {
         let ask = StepRequest::new(
             names.links.get(&self.link)?.clone(),
             |replica, link| async move {
-                replica.ask(ReadLink { link: link.value.into(), session: None }).await?;
+                replica.try_request(ReadLink { link: link.value.into(), session: None }).await?;
                 Ok(CallResult::Done)
             },
             |api, link| async move {
                 let mut browser = Browser::new(&api);
                 link.open(&mut browser).await?;
                 let reply = browser.get(LINK_PATH).await?;
-                ensure!(reply.status == StatusCode::OK || redirects_to(&reply, SECOND_FACTOR_PATH), reply.refused());
+                ensure!(reply.status == StatusCode::OK || redirects_to(&reply, SECOND_FACTOR_PATH), reply.to_error());
                 Ok(CallResult::Done)
             },
         );
@@ -190,7 +190,7 @@ impl ActionDefinition for UseLink {
             Some(name) => format!("set a password with link {} as session {name}{factor}", self.link),
             None => format!("set a password with link {}{factor}", self.link),
         })
-        .names(std::iter::once(NameRef::Needs("link", &self.link)).chain(session).collect())
+        .with_names(std::iter::once(NameRef::Needs("link", &self.link)).chain(session).collect())
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -202,7 +202,7 @@ impl ActionDefinition for UseLink {
         let name = self.name.clone();
         Some(StepRequest::new(data, set_password, set_password_http).observed_as(call).on_success(
             move |names, result| {
-                names.signed_in(name, link.user.clone(), result);
+                names.record_sign_in(name, link.user.clone(), result);
                 if let Some(code) = code {
                     names.recovery_codes.entry(link.user).or_default().retain(|left| *left != code);
                 }

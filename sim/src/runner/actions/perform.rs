@@ -21,13 +21,15 @@ impl ActionDefinition for Perform {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         Some(StepRequest::new(
             (self.clone(), names.workload.clone()),
-            |replica, (step, workload)| workload.perform(Connection::Core(replica.clone()), replica.node(), step),
+            |replica, (step, workload)| {
+                workload.run_operation(Connection::Core(replica.clone()), replica.node(), step)
+            },
             |_, _| async { bail!(SIMULATED_ONLY) },
         ))
     }
 
     fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let Some(operation) = Operation::named(&self.name) else {
+        let Some(operation) = Operation::find_by_name(&self.name) else {
             let names: Vec<&str> = Operation::all().map(|operation| operation.name).collect();
             return Some(format!("unknown operation `{}`; use one of: {}", self.name, names.join(", ")));
         };
@@ -44,7 +46,7 @@ impl ActionDefinition for Perform {
         if self.times.is_some_and(|times| !(1..=MAX_TIMES).contains(&times)) {
             return Some(format!("`times` must be between 1 and {MAX_TIMES}"));
         }
-        if plan.real_cryptography || plan.has_errands() {
+        if plan.real_cryptography || plan.has_scripts() {
             return Some("`perform` cannot be combined with `operation` steps or `real-cryptography`".to_owned());
         }
         None

@@ -7,7 +7,7 @@ impl ActionDefinition for Kill {
     fn action(&self) -> Action<'_> {
         Action::new(format!("kill{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.kill(node);
-            nodes.after(self.lasts, move |nodes| nodes.start(node));
+            nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
     }
 }
@@ -16,7 +16,7 @@ impl ActionDefinition for Stop {
     fn action(&self) -> Action<'_> {
         Action::new(format!("stop{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.stop(node);
-            nodes.after(self.lasts, move |nodes| nodes.start(node));
+            nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
     }
 }
@@ -32,7 +32,7 @@ impl ActionDefinition for Pause {
         Action::new(format!("pause{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
             if nodes.pause(node) {
                 let incarnation = nodes.incarnation(node);
-                nodes.after(self.lasts, move |nodes| {
+                nodes.schedule_fault_end(self.lasts, move |nodes| {
                     // If the node has restarted since, this timer must not end a pause of the new process.
                     if nodes.incarnation(node) == incarnation {
                         nodes.resume(node);

@@ -20,11 +20,11 @@ impl ActionDefinition for Restore {
                 if let Some(stage) = nodes.stage().filter(|_| self.new_machine) {
                     stage.restore_members(node, &self.backup);
                     let run = stage.run_mut();
-                    run.serving.note_new_machine(&run.plan, node);
+                    run.serving.record_new_machine(&run.plan, node);
                 }
                 nodes.mark_restored(node);
-                recovery::observe(nodes, node, RecoveryStep::Restored);
-                nodes.after(self.lasts, move |nodes| nodes.start(node));
+                recovery::report_recovery_step(nodes, node, RecoveryStep::Restored);
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
             })
     }
 }
@@ -33,7 +33,7 @@ impl ActionDefinition for AcceptDatabase {
     fn action(&self) -> Action<'_> {
         Action::new("accept the database").simulated_only(Some(NOT_LIVE)).with_effect(|nodes, node| {
             match nodes.answers(node) {
-                true => recovery::accept(nodes, node),
+                true => recovery::accept_database(nodes, node),
                 false => nodes.refuse("the node is not responding"),
             }
         })
@@ -44,10 +44,10 @@ impl ActionDefinition for ResumeNode {
     fn action(&self) -> Action<'_> {
         let except = self.from.as_ref().map(|peer| format!(" other than {peer}")).unwrap_or_default();
         Action::new(format!("stop waiting for peers{except}"))
-            .names(self.from.iter().map(|peer| NameRef::Node(peer)).collect())
+            .with_names(self.from.iter().map(|peer| NameRef::Node(peer)).collect())
             .simulated_only(Some(NOT_LIVE))
             .with_effect(|nodes, node| match nodes.stage().filter(|stage| stage.answers(node)) {
-                Some(stage) => recovery::resume(stage, node, self.from.as_deref()),
+                Some(stage) => recovery::run_resume_command(stage, node, self.from.as_deref()),
                 None => nodes.refuse("the node is not responding"),
             })
     }

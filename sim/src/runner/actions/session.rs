@@ -27,7 +27,7 @@ impl ActionDefinition for Login {
             None => format!("sign in {}", self.user),
         })
         .with_subject(format!("user {}", self.user))
-        .names(self.name.iter().map(|name| NameRef::Makes("session", name.into())).collect())
+        .with_names(self.name.iter().map(|name| NameRef::Makes("session", name.into())).collect())
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
@@ -35,7 +35,7 @@ impl ActionDefinition for Login {
             self.clone(),
             |replica, login| async move {
                 let outcome = replica
-                    .ask(LogIn { username: login.user, password: sent_password(&login.password).into() })
+                    .try_request(LogIn { username: login.user, password: sent_password(&login.password).into() })
                     .await?;
                 Ok(session_result(&outcome.signed_in().context("a second factor is required")?))
             },
@@ -45,7 +45,7 @@ impl ActionDefinition for Login {
         );
         let (name, user) = (self.name.clone(), self.user.clone());
         let ask = ask.observed_as(Call::Login { user: user.clone() });
-        Some(ask.on_success(move |names, result| names.signed_in(name, user, result)))
+        Some(ask.on_success(move |names, result| names.record_sign_in(name, user, result)))
     }
 }
 
@@ -59,7 +59,7 @@ impl ActionDefinition for Logout {
         let ask = StepRequest::new(
             session.clone(),
             |replica, session| async move {
-                let opened = replica.ask(OpenSession { cookie: session.secret() }).await?;
+                let opened = replica.try_request(OpenSession { cookie: session.secret() }).await?;
                 let (sid, expires) = (opened.sid, Some(opened.expires));
                 let ended = replica.request(EndSession { sid, expires }).await?;
                 // As on a real node, the apps of the session are notified at once.
@@ -81,9 +81,12 @@ impl ActionDefinition for EndSessions {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        let (user, path) = (self.user.clone(), format!("{}/sessions", user::path(&self.user)));
+        let (user, path) = (self.user.clone(), format!("{}/sessions", user::user_path(&self.user)));
         let question = admin::EndSessions { user: user.clone() };
-        Some(StepRequest::operator(question, Method::DELETE, path, Value::Null).observed_as(Call::EndSessions(user)))
+        Some(
+            StepRequest::admin_change(question, Method::DELETE, path, Value::Null)
+                .observed_as(Call::EndSessions(user)),
+        )
     }
 }
 
@@ -93,7 +96,8 @@ impl ActionDefinition for EndEverything {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        let ask = StepRequest::operator(admin::RevokeEverything, Method::DELETE, "/api/admin/sessions", Value::Null);
+        let ask =
+            StepRequest::admin_change(admin::RevokeEverything, Method::DELETE, "/api/admin/sessions", Value::Null);
         Some(ask.observed_as(Call::EndEverything))
     }
 }

@@ -5,7 +5,7 @@ use symbolon_core::oauth::{self, Introspection, IssueToken};
 use super::{Action, ActionDefinition, NameRef};
 use crate::client::{Call, CallResult, client_request};
 use crate::plan::action::{Introspect, Revoke, Token};
-use crate::runner::names::{Issued, NameBindings};
+use crate::runner::names::{IssuedCredential, NameBindings};
 use crate::runner::request::StepRequest;
 
 impl ActionDefinition for Token {
@@ -24,14 +24,16 @@ impl ActionDefinition for Token {
             |replica, (client, scope)| async move {
                 let mut form = vec![("grant_type", "client_credentials")];
                 form.extend(scope.as_deref().map(|scope| ("scope", scope)));
-                let issued = replica.ask(IssueToken(client_request(&client, form))).await?;
+                let issued = replica.try_request(IssueToken(client_request(&client, form))).await?;
                 Ok(CallResult::Token(issued.sign().access_token))
             },
-            |api, (client, scope)| async move { api.token(&client, scope.as_deref()).await.map(CallResult::Token) },
+            |api, (client, scope)| async move {
+                api.request_client_token(&client, scope.as_deref()).await.map(CallResult::Token)
+            },
         );
         Some(ask.on_success(move |names, result| {
             if let CallResult::Token(value) = result {
-                names.tokens.insert(name, Issued { value: value.clone(), client: id });
+                names.tokens.insert(name, IssuedCredential { value: value.clone(), client: id });
             }
         }))
     }
@@ -41,7 +43,7 @@ impl ActionDefinition for Introspect {
     fn action(&self) -> Action<'_> {
         let by = self.by.iter().map(|by| NameRef::Needs("client", by));
         Action::new(format!("introspect token {}", self.token))
-            .names(std::iter::once(NameRef::Needs("token", &self.token)).chain(by).collect())
+            .with_names(std::iter::once(NameRef::Needs("token", &self.token)).chain(by).collect())
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -51,7 +53,7 @@ impl ActionDefinition for Introspect {
             (by.clone(), token.value.clone()),
             |replica, (client, token)| async move {
                 let question = oauth::Introspect::new(client_request(&client, vec![("token", &token)]));
-                let found = replica.ask(question).await?;
+                let found = replica.try_request(question).await?;
                 Ok(CallResult::Active(matches!(found, Introspection::Active(_))))
             },
             |api, (client, token)| async move { api.introspect(&client, &token).await.map(CallResult::Active) },
@@ -70,13 +72,13 @@ impl ActionDefinition for Revoke {
             StepRequest::new(
                 (names.clients.get(&token.client)?.clone(), token.value.clone()),
                 |replica, (client, token)| async move {
-                    replica.ask(oauth::Revoke::new(client_request(&client, vec![("token", &token)]))).await?;
+                    replica.try_request(oauth::Revoke::new(client_request(&client, vec![("token", &token)]))).await?;
                     Ok(CallResult::Done)
                 },
                 |api, (client, token)| async move {
-                    api.form("/revoke", &client, vec![("token", &token)])
+                    api.post_form("/revoke", &client, vec![("token", &token)])
                         .await?
-                        .succeeded()
+                        .ensure_success()
                         .map(|()| CallResult::Done)
                 },
             )

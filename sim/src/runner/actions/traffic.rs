@@ -10,7 +10,7 @@ const MAX_LOOPS: usize = 256;
 impl ActionDefinition for Traffic {
     fn action(&self) -> Action<'_> {
         Action::new(format!("generate traffic from {} clients", self.clients.len()))
-            .names(self.clients.iter().map(|client| NameRef::Needs("client", client)).collect())
+            .with_names(self.clients.iter().map(|client| NameRef::Needs("client", client)).collect())
     }
 
     fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {

@@ -5,15 +5,15 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{self, Password};
 
 use super::{Action, ActionDefinition};
-use crate::client::api::segment;
+use crate::client::api::path_segment;
 use crate::client::{ADMINS, Call};
 use crate::plan::action::{AddUser, DeleteUser, DisableUser, EnableUser, SetPassword, sent_password};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
 /// The path of a user in the admin API.
-pub(super) fn path(user: &str) -> String {
-    format!("/api/admin/users/{}", segment(user))
+pub(super) fn user_path(user: &str) -> String {
+    format!("/api/admin/users/{}", path_segment(user))
 }
 
 fn plaintext_password(password: &str) -> Password {
@@ -21,10 +21,11 @@ fn plaintext_password(password: &str) -> Password {
 }
 
 fn set_disabled(user: &str, disabled: bool) -> StepRequest {
-    let (name, path) = (user.to_owned(), format!("{}/disabled", path(user)));
+    let (name, path) = (user.to_owned(), format!("{}/disabled", user_path(user)));
     let method = if disabled { Method::PUT } else { Method::DELETE };
     let question = admin::SetDisabled { name: name.clone(), disabled };
-    StepRequest::operator(question, method, path, Value::Null).observed_as(Call::SetDisabled { user: name, disabled })
+    StepRequest::admin_change(question, method, path, Value::Null)
+        .observed_as(Call::SetDisabled { user: name, disabled })
 }
 
 impl ActionDefinition for AddUser {
@@ -44,7 +45,7 @@ impl ActionDefinition for AddUser {
         }
         let (name, password) = (self.user.clone(), self.password.as_deref().map(plaintext_password));
         let question = admin::AddUser { name, password, profile: json!({}), groups: groups.into_iter().collect() };
-        let ask = StepRequest::operator(question, Method::POST, "/api/admin/users", body);
+        let ask = StepRequest::admin_change(question, Method::POST, "/api/admin/users", body);
         Some(ask.observed_as(Call::AddUser { user: self.user.clone() }))
     }
 }
@@ -57,10 +58,10 @@ impl ActionDefinition for SetPassword {
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
         let (name, password) = (self.user.clone(), Some(plaintext_password(&self.password)));
         let question = admin::EditUser { name, password, profile: json!({}) };
-        let ask = StepRequest::operator(
+        let ask = StepRequest::admin_change(
             question,
             Method::PATCH,
-            path(&self.user),
+            user_path(&self.user),
             json!({ "password": sent_password(&self.password) }),
         );
         Some(ask.observed_as(Call::SetPassword { user: self.user.clone(), password: self.password.clone() }))
@@ -96,7 +97,7 @@ impl ActionDefinition for DeleteUser {
         let name = self.user.clone();
         let question = admin::DeleteUser { name: name.clone() };
         Some(
-            StepRequest::operator(question, Method::DELETE, path(&name), Value::Null)
+            StepRequest::admin_change(question, Method::DELETE, user_path(&name), Value::Null)
                 .observed_as(Call::DeleteUser(name)),
         )
     }

@@ -1,11 +1,12 @@
-//! The administrator's requests. Each change is made through a console form or through the admin API, at random.
+//! Sends the administrator's requests in scripts over HTTP. Each change randomly uses either a console form or the
+//! admin API.
 
 use symbolon_core::admin::*;
 use symbolon_core::login::{Link, LinkPurpose, MakeLink};
 use symbolon_core::testkit::{PASSWORD, USER};
 use symbolon_core::time::Wall;
 
-use super::sign_in::AnswerOf;
+use super::sign_in::ResponseOf;
 use super::*;
 use crate::client::ADMINS;
 use crate::scripts::keys::base64url;
@@ -52,14 +53,14 @@ impl HttpNode {
         if self.is_recent(&script) {
             return Ok(script);
         }
-        let script = self.sign_in_as(Browser::script(), USER, PASSWORD).await?;
+        let script = self.sign_in_as(Browser::api_client(), USER, PASSWORD).await?;
         self.browsers.borrow_mut().script = script.clone();
         Ok(script)
     }
 
     /// Calls a path below `/api/admin/`.
     pub(super) async fn admin_api(&self, method: Method, path: &str, body: &Value) -> Result<Page> {
-        let mut client = if self.once_in(4) { self.console_browser().await? } else { self.admin_script().await? };
+        let mut client = if self.one_in(4) { self.console_browser().await? } else { self.admin_script().await? };
         self.browse(&mut client, with_json(method, &format!("/api/admin/{path}"), body)).await
     }
 
@@ -73,7 +74,7 @@ impl HttpNode {
     }
 
     /// Opens a console page, changes some fields of the form that posts to the same address, and submits it.
-    pub(super) async fn fill_in(&self, path: &str, changed: &[(&str, &str)]) -> Result<Page> {
+    pub(super) async fn submit_console_form(&self, path: &str, changed: &[(&str, &str)]) -> Result<Page> {
         let mut browser = self.console_browser().await?;
         let page = self.browse(&mut browser, get(path)).await?;
         if page.status != 200 {
@@ -83,18 +84,18 @@ impl HttpNode {
     }
 
     async fn save(&self, path: &str, changed: &[(&str, &str)]) -> Result<bool> {
-        Ok(self.fill_in(path, changed).await?.confirms_change())
+        Ok(self.submit_console_form(path, changed).await?.confirms_change())
     }
 
     /// Confirms an action on the user's console page, or calls the matching path below the user in the admin API.
     pub(super) async fn act_on_user(&self, user: &str, action: &str, method: Method, path: &str) -> Result<bool> {
-        match self.once_in(2) {
+        match self.one_in(2) {
             true => self.save(&format!("/ui/people/{user}/{action}"), &[]).await,
             false => self.admin_api_accepts(method, &format!("users/{user}{path}")).await,
         }
     }
 
-    pub(super) async fn add_user(&self, question: &AddUser) -> AnswerOf<AddUser> {
+    pub(super) async fn add_user(&self, question: &AddUser) -> ResponseOf<AddUser> {
         let mut body = with_password(question.profile.clone(), question.password.as_ref());
         (body["username"], body["groups"]) = (json!(question.name), json!(question.groups));
         let send = async {
@@ -104,12 +105,12 @@ impl HttpNode {
             ensure!(added["sub"] == sub.to_string(), "the admin API returned the wrong sub for a new user");
             Ok(Some(sub))
         };
-        self.answer(question, send).await
+        self.compare_and_extract(question, send).await
     }
 
     pub(super) async fn edit_user(&self, EditUser { name, profile, password }: &EditUser) -> Result<bool> {
         let path = format!("users/{name}");
-        if let (["email", "email_verified"], None, true) = (&edited_fields(profile)[..], password, self.once_in(2)) {
+        if let (["email", "email_verified"], None, true) = (&edited_fields(profile)[..], password, self.one_in(2)) {
             let (email, is_verified) =
                 (profile["email"].as_str().unwrap_or_default(), profile["email_verified"] == true);
             // A box that was ticked for the former address does not verify the new one, so the form is saved twice.
@@ -142,7 +143,7 @@ impl HttpNode {
     }
 
     fn edit_method(&self) -> Method {
-        if self.once_in(2) { Method::PUT } else { Method::PATCH }
+        if self.one_in(2) { Method::PUT } else { Method::PATCH }
     }
 
     pub(super) async fn delete_user(&self, question: &DeleteUser) -> Result<bool> {
@@ -164,14 +165,14 @@ impl HttpNode {
     ) -> Result<bool> {
         let (of_user, of_group, method) =
             if *belongs { ("join", "add", Method::PUT) } else { ("leave", "remove", Method::DELETE) };
-        let request = match self.below(4) {
+        let request = match self.random_below(4) {
             3 => return self.replace_groups(user, group, *belongs).await,
             0 => post_form(&format!("/ui/people/{user}/groups"), &[(of_user, group)]),
             1 => post_form(&format!("/ui/groups/{group}/people"), &[(of_group, user)]),
             _ => return self.admin_api_accepts(method, &format!("users/{user}/groups/{group}")).await,
         };
         let page = self.browse(&mut self.console_browser().await?, request).await?;
-        match page.next().filter(|_| !page.confirms_change()) {
+        match page.next_url().filter(|_| !page.confirms_change()) {
             Some(confirmation) => self.save(&confirmation, &[]).await,
             None if group == ADMINS && page.confirms_change() => {
                 bail!("a user's administrator role was changed without confirmation")
@@ -193,7 +194,7 @@ impl HttpNode {
     pub(super) async fn edit_group(&self, EditGroup { name, fields }: &EditGroup) -> Result<bool> {
         // The console's form only creates groups, so the API follows if the group exists.
         if edited_fields(fields).is_empty()
-            && self.once_in(2)
+            && self.one_in(2)
             && self.press_button("/ui/groups", &[("name", name)]).await?
         {
             return Ok(true);
@@ -202,7 +203,7 @@ impl HttpNode {
     }
 
     pub(super) async fn delete_group(&self, DeleteGroup { name }: &DeleteGroup) -> Result<bool> {
-        match self.once_in(2) {
+        match self.one_in(2) {
             true => self.save(&format!("/ui/groups/{name}/delete"), &[]).await,
             false => self.admin_api_accepts(Method::DELETE, &format!("groups/{name}")).await,
         }
@@ -211,7 +212,7 @@ impl HttpNode {
     pub(super) async fn create_client(
         &self,
         question: &CreateClientWithOptions,
-    ) -> AnswerOf<CreateClientWithOptions> {
+    ) -> ResponseOf<CreateClientWithOptions> {
         let CreateClientWithOptions(client, given) = question;
         let mut body = json!(client);
         for (field, value) in [("client_id", given.id.as_ref()), ("client_secret", given.secret.as_deref())] {
@@ -222,10 +223,10 @@ impl HttpNode {
         }
         let send = async {
             let Ok(created) = self.admin_api(Method::POST, "clients", &body).await?.json() else { return Ok(None) };
-            let secret = text_in(&created, "client_secret").ok().map(Into::into);
-            Ok(Some(NewClientCredentials { id: text_in(&created, "client_id")?, secret }))
+            let secret = string_field(&created, "client_secret").ok().map(Into::into);
+            Ok(Some(NewClientCredentials { id: string_field(&created, "client_id")?, secret }))
         };
-        self.answer(question, send).await
+        self.compare_and_extract(question, send).await
     }
 
     pub(super) async fn edit_client(&self, EditClient { id, profile }: &EditClient) -> Result<bool> {
@@ -238,7 +239,7 @@ impl HttpNode {
         // With "everybody" or "nobody", the administrator leaves the list of groups as the page shows it.
         let mut rule = vec![("who", who)];
         rule.extend((who == "groups").then_some(("groups", lines.as_str())));
-        match (&edited_fields(profile)[..], self.below(3)) {
+        match (&edited_fields(profile)[..], self.random_below(3)) {
             (["for"], 0) if who != "groups" => {
                 self.press_button(&format!("/ui/apps/{id}/use"), &[("for", who)]).await
             }
@@ -255,54 +256,54 @@ impl HttpNode {
         }
     }
 
-    pub(super) async fn rotate_secret(&self, question: &RotateSecret) -> AnswerOf<RotateSecret> {
+    pub(super) async fn rotate_secret(&self, question: &RotateSecret) -> ResponseOf<RotateSecret> {
         let id = &question.id;
         let send = async {
-            let secret = if self.once_in(2) {
+            let secret = if self.one_in(2) {
                 let request = post_form(&format!("/ui/apps/{id}/secret"), &[]);
                 console::client_secret(&self.browse(&mut self.console_browser().await?, request).await?)
             } else {
                 let page = self.admin_api(Method::POST, &format!("clients/{id}/secret"), &Value::Null).await?;
-                page.json().and_then(|rotated| text_in(&rotated, "client_secret"))
+                page.json().and_then(|rotated| string_field(&rotated, "client_secret"))
             };
             Ok(secret.ok().map(|secret| NewClientCredentials { id: id.clone(), secret: Some(secret.into()) }))
         };
-        self.answer(question, send).await
+        self.compare_and_extract(question, send).await
     }
 
     pub(super) async fn delete_client(&self, DeleteClient { id }: &DeleteClient) -> Result<bool> {
         let path = format!("clients/{id}");
-        if self.once_in(2) {
+        if self.one_in(2) {
             return self.admin_api_accepts(Method::DELETE, &path).await;
         }
         let Ok(client) = self.admin_api(Method::GET, &path, &Value::Null).await?.json() else { return Ok(false) };
         let page = format!("/ui/apps/{id}/delete");
-        let unconfirmed = self.one_of(&["", "another app"]);
+        let unconfirmed = self.choose(&["", "another app"]);
         ensure!(
             !self.save(&page, &[("sure", unconfirmed)]).await?,
             "{id} was deleted although its name was not entered as confirmation"
         );
-        self.save(&page, &[("sure", &text_in(&client, "client_name")?)]).await
+        self.save(&page, &[("sure", &string_field(&client, "client_name")?)]).await
     }
 
     pub(super) async fn set_denial(&self, SetDenial { user, client, denied, .. }: &SetDenial) -> Result<bool> {
         let (action, method) = if *denied { ("denied", Method::PUT) } else { ("allowed", Method::DELETE) };
-        match self.below(3) {
+        match self.random_below(3) {
             0 if !denied => self.press_button(&format!("/ui/people/{user}/why"), &[("app", client)]).await,
             0 | 1 => self.press_button(&format!("/ui/apps/{client}/access/{action}"), &[("user", user)]).await,
             _ => self.admin_api_accepts(method, &format!("clients/{client}/denied/{user}")).await,
         }
     }
 
-    pub(super) async fn put_plain(&self, PutItem { kind, id, fields }: &PutItem) -> Result<bool> {
-        if let ("scopes", Some(description), true) = (kind.name, fields["description"].as_str(), self.once_in(2)) {
+    pub(super) async fn put_crud_item(&self, PutItem { kind, id, fields }: &PutItem) -> Result<bool> {
+        if let ("scopes", Some(description), true) = (kind.name, fields["description"].as_str(), self.one_in(2)) {
             return self.press_button("/ui/advanced/scopes", &[("scope", id), ("description", description)]).await;
         }
         Ok(self.admin_api(self.edit_method(), &format!("{}/{id}", kind.name), fields).await?.is_success())
     }
 
-    pub(super) async fn remove_plain(&self, RemoveItem { kind, id }: &RemoveItem) -> Result<bool> {
-        match kind.name == "scopes" && self.once_in(2) {
+    pub(super) async fn remove_crud_item(&self, RemoveItem { kind, id }: &RemoveItem) -> Result<bool> {
+        match kind.name == "scopes" && self.one_in(2) {
             true => self.press_button(&format!("/ui/advanced/scopes/{id}/delete"), &[]).await,
             false => self.admin_api_accepts(Method::DELETE, &format!("{}/{id}", kind.name)).await,
         }
@@ -318,7 +319,7 @@ impl HttpNode {
     }
 
     /// Makes a link as the operator, who signs the request.
-    pub(super) async fn make_link(&self, question: &MakeLink) -> AnswerOf<MakeLink> {
+    pub(super) async fn make_link(&self, question: &MakeLink) -> ResponseOf<MakeLink> {
         let purpose = if question.purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
         let path = format!("/api/admin/users/{}/{purpose}?mail=false", question.user);
         let mut request = with_json(Method::POST, &path, &Value::Null);
@@ -326,8 +327,8 @@ impl HttpNode {
         let send = async {
             let Ok(made) = self.send(request).await?.json() else { return Ok(None) };
             let expires = Wall::from_seconds(made["expires"].as_u64().context("a link has no expiry")?);
-            Ok(Some(Some(Link { needs_trusted_mail: true, address: text_in(&made, "link")?.into(), expires })))
+            Ok(Some(Some(Link { needs_trusted_mail: true, address: string_field(&made, "link")?.into(), expires })))
         };
-        self.answer(question, send).await
+        self.compare_and_extract(question, send).await
     }
 }

@@ -4,23 +4,23 @@ use symbolon_core::login::{OpenLinkSession, OpenSession, Session};
 
 use super::*;
 
-pub(super) const SESSION: &str = "symbolon_session";
-pub(super) const TICKET: &str = "symbolon_ticket";
-pub(super) const TRUSTED: &str = "symbolon_trusted";
+pub(super) const SESSION_COOKIE: &str = "symbolon_session";
+pub(super) const TICKET_COOKIE: &str = "symbolon_ticket";
+pub(super) const TRUSTED_COOKIE: &str = "symbolon_trusted";
 pub(super) const KNOWN_BROWSER: &str = "symbolon_browser";
-pub(super) const LINK: &str = "symbolon_link";
+pub(super) const LINK_COOKIE: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
 /// long as its session, or until the browser closes.
 const COOKIES: [(&str, &str, Option<u64>); 12] = [
-    (SESSION, "Lax", None),
-    (TICKET, "Strict", Some(5 * MINUTE_S)),
+    (SESSION_COOKIE, "Lax", None),
+    (TICKET_COOKIE, "Strict", Some(5 * MINUTE_S)),
     ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
     ("symbolon_enrollment", "Strict", Some(15 * MINUTE_S)),
     ("symbolon_enrollment_link", "Lax", Some(HOUR_S)),
-    (TRUSTED, "Strict", Some(30 * DAY_S)),
+    (TRUSTED_COOKIE, "Strict", Some(30 * DAY_S)),
     (KNOWN_BROWSER, "Lax", Some(365 * DAY_S)),
-    (LINK, "Lax", Some(HOUR_S)),
+    (LINK_COOKIE, "Lax", Some(HOUR_S)),
     ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
     ("symbolon_pending", "Lax", Some(DAY_S)),
     ("symbolon_journey", "Lax", Some(HOUR_S)),
@@ -54,7 +54,7 @@ pub(super) struct SetCookie<'a> {
 }
 
 impl<'a> SetCookie<'a> {
-    pub fn all(page: &'a Page) -> Result<Vec<SetCookie<'a>>> {
+    pub fn parse_all(page: &'a Page) -> Result<Vec<SetCookie<'a>>> {
         page.headers.get_all("set-cookie").iter().map(|header| SetCookie::parse(header.to_str()?)).collect()
     }
 
@@ -87,12 +87,12 @@ impl<'a> SetCookie<'a> {
             Some(lifetime_s) => *lifetime_s,
             None => {
                 let Some(probe) = probe else { return Ok(()) };
-                let session = probe.ask(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
+                let session = probe.evaluate(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
                 session.context("a new session cookie is invalid")?.expires.seconds().saturating_sub(probe.now_s())
             }
         };
         let Some(max_age_s) = max_age_s else {
-            ensure!(*name == SESSION && !value.is_empty(), "the cookie {name} has no Max-Age");
+            ensure!(*name == SESSION_COOKIE && !value.is_empty(), "the cookie {name} has no Max-Age");
             return Ok(());
         };
         ensure!(max_age_s.abs_diff(expected_s) <= 2, "the cookie {name} lasts {max_age_s} s, not {expected_s} s");
@@ -101,7 +101,7 @@ impl<'a> SetCookie<'a> {
 }
 
 impl Browser {
-    pub fn script() -> Browser {
+    pub fn api_client() -> Browser {
         Browser { is_script: true, ..Browser::default() }
     }
 
@@ -111,7 +111,7 @@ impl Browser {
     }
 
     /// The same browser after it has lost one cookie.
-    pub fn without(mut self, name: &str) -> Browser {
+    pub fn without_cookie(mut self, name: &str) -> Browser {
         self.cookies.remove(name);
         self
     }
@@ -122,18 +122,18 @@ impl Browser {
 
     /// Whether the browser keeps its session cookie when it closes.
     pub fn keeps_session_after_closing(&self) -> bool {
-        self.cookies.get(SESSION).is_some_and(|(_, expires_s)| *expires_s != u64::MAX)
+        self.cookies.get(SESSION_COOKIE).is_some_and(|(_, expires_s)| *expires_s != u64::MAX)
     }
 
     /// The session in the browser's cookie, if the node accepts it.
     pub fn session(&self, probe: &Probe) -> Option<Session> {
-        probe.ask(OpenSession { cookie: self.cookie(SESSION)?.to_owned().into() }).ok()
+        probe.evaluate(OpenSession { cookie: self.cookie(SESSION_COOKIE)?.to_owned().into() }).ok()
     }
 
     /// The session with which a browser that has opened a link proves the second factor to the link's page.
     pub fn link_session(&self, probe: &Probe) -> Option<Session> {
-        let cookie = self.cookie(LINK).and(self.cookie(SESSION))?.to_owned().into();
-        probe.ask(OpenLinkSession(OpenSession { cookie })).ok()
+        let cookie = self.cookie(LINK_COOKIE).and(self.cookie(SESSION_COOKIE))?.to_owned().into();
+        probe.evaluate(OpenLinkSession(OpenSession { cookie })).ok()
     }
 }
 
@@ -149,13 +149,13 @@ impl HttpNode {
             if request.method != Method::GET && request.headers.is_empty() {
                 request
                     .headers
-                    .extend(self.one_of(&SAME_ORIGIN).iter().map(|(name, value)| (*name, value.to_string())));
+                    .extend(self.choose(&SAME_ORIGIN).iter().map(|(name, value)| (*name, value.to_string())));
             }
             let is_navigation = !request.path.starts_with("/api/");
             request.headers.extend(is_navigation.then(|| ("accept", "text/html".to_owned())));
         }
         let page = self.send(request).await?;
-        for SetCookie { name, value, max_age_s, .. } in SetCookie::all(&page)? {
+        for SetCookie { name, value, max_age_s, .. } in SetCookie::parse_all(&page)? {
             let expires_s = max_age_s.map_or(u64::MAX, |max_age_s| self.now_s() + max_age_s);
             match max_age_s {
                 Some(0) => browser.cookies.remove(name),
@@ -166,8 +166,8 @@ impl HttpNode {
     }
 
     /// Opens the address to which a page leads.
-    pub(super) async fn follow(&self, browser: &mut Browser, page: &Page) -> Result<Page> {
-        let next = page.next().filter(|address| address.starts_with('/'));
+    pub(super) async fn follow_redirect(&self, browser: &mut Browser, page: &Page) -> Result<Page> {
+        let next = page.next_url().filter(|address| address.starts_with('/'));
         self.browse(browser, get(&next.with_context(|| format!("{}, expected a redirect", page.summary()))?)).await
     }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::scripts::api_tokens::TrackedToken;
 
 /// The fields of exported objects, by kind and name.
-type Objects = BTreeMap<(String, String), Value>;
+type ExportedObjects = BTreeMap<(String, String), Value>;
 
 /// A pipeline with access to every running node.
 struct Pipeline {
@@ -27,7 +27,7 @@ struct Revision {
 }
 
 impl Revision {
-    fn with(&self, option: &str) -> Revision {
+    fn with_option(&self, option: &str) -> Revision {
         Revision { options: json!({ option: true }), ..self.clone() }
     }
 }
@@ -43,17 +43,17 @@ impl Pipeline {
     }
 
     async fn call(&self, node: usize, method: Method, path: &str, body: Value) -> Result<Page> {
-        self.nodes[node].call_with(&self.token, method, path, &body).await
+        self.nodes[node].call_with_token(&self.token, method, path, &body).await
     }
 
-    async fn plan(&self, node: usize, Revision { name, objects, options }: &Revision) -> Result<Value> {
+    async fn request_plan(&self, node: usize, Revision { name, objects, options }: &Revision) -> Result<Value> {
         let body = json!({ "name": name, "options": options, "objects": objects });
         self.call(node, Method::POST, "configuration/plan", body).await?.json()
     }
 
     /// Plans and applies a revision. Returns the number of steps that write.
     async fn apply(&self, node: usize, revision: &Revision) -> Result<usize> {
-        let plan = self.plan(node, revision).await?;
+        let plan = self.request_plan(node, revision).await?;
         ensure!(plan["problems"] == json!([]), "a valid configuration is rejected: {}", plan["problems"]);
         let approve = |step: &Value| {
             let listed = step["index"].as_u64().map(|index| revision.objects[index as usize].clone());
@@ -68,9 +68,9 @@ impl Pipeline {
     }
 
     /// Waits for convergence and returns this script's objects, which must be equal on all nodes.
-    async fn converged_objects(&self) -> Result<Objects> {
+    async fn converged_objects(&self) -> Result<ExportedObjects> {
         self.nodes[0].rejoin().await;
-        let mut all: Vec<Objects> = Vec::new();
+        let mut all: Vec<ExportedObjects> = Vec::new();
         for node in 0..self.nodes.len() {
             let export = self.call(node, Method::GET, "configuration", Value::Null).await?.json()?;
             let own = |object: &Value| {
@@ -89,12 +89,12 @@ impl Pipeline {
         if self.nodes.len() == 1 {
             return [0, 0];
         }
-        node.gateway.set_links(node.one_of(&[PeerLinks::Cut, PeerLinks::Delayed]));
-        node.one_of(&[[0, 1], [1, 0]])
+        node.gateway.set_links(node.choose(&[PeerLinks::Cut, PeerLinks::Delayed]));
+        node.choose(&[[0, 1], [1, 0]])
     }
 
     /// Disables the user and the app with the ordinary routes, as an administrator does.
-    async fn disable(&self, node: usize) -> Result<()> {
+    async fn disable_manually(&self, node: usize) -> Result<()> {
         let user = format!("users/{}/disabled", self.name("user"));
         ensure!(self.call(node, Method::PUT, &user, Value::Null).await?.is_success(), "a user cannot be disabled");
         let app = format!("clients/{}", self.name("app"));
@@ -103,8 +103,8 @@ impl Pipeline {
 
     async fn expect_disabled(&self, expected: bool, after: &str) -> Result<()> {
         let objects = self.converged_objects().await?;
-        let user = fields(&objects, "user", "user")["disabled"] == true;
-        let app = fields(&objects, "app", "app")["for"] == json!([]);
+        let user = object_fields(&objects, "user", "user")["disabled"] == true;
+        let app = object_fields(&objects, "app", "app")["for"] == json!([]);
         let state = if expected { "disabled" } else { "enabled" };
         ensure!([user, app] == [expected; 2], "the user and the app must both be {state} after {after}");
         Ok(())
@@ -123,10 +123,10 @@ impl Pipeline {
         self.converged_objects().await?;
         self.apply(0, &revision("new")).await?;
         let objects = self.converged_objects().await?;
-        let is_new = fields(&objects, "user", name)["name"] == "new"
-            && fields(&objects, "app", name)["for"] == json!([self.name("new")])
-            && fields(&objects, "user", "old")["disabled"] == true
-            && *fields(&objects, "user", "new") == json!({});
+        let is_new = object_fields(&objects, "user", name)["name"] == "new"
+            && object_fields(&objects, "app", name)["for"] == json!([self.name("new")])
+            && object_fields(&objects, "user", "old")["disabled"] == true
+            && *object_fields(&objects, "user", "new") == json!({});
         ensure!(is_new, "the latest revision does not apply after a partition: {objects:?}");
         ensure!(self.apply(1, &revision("new")).await? == 0, "applying a revision again writes to another node");
         Ok(())
@@ -134,13 +134,13 @@ impl Pipeline {
 }
 
 /// The fields of an object; null if it does not exist.
-fn fields<'a>(objects: &'a Objects, kind: &str, name: &str) -> &'a Value {
+fn object_fields<'a>(objects: &'a ExportedObjects, kind: &str, name: &str) -> &'a Value {
     objects.get(&(kind.to_owned(), name.to_owned())).unwrap_or(&Value::Null)
 }
 
 impl ScriptRunner {
     /// `None` if a member runs an older release.
-    async fn pipeline(&mut self) -> Result<Option<Pipeline>> {
+    async fn create_pipeline(&mut self) -> Result<Option<Pipeline>> {
         let node = self.http()?.clone();
         if !self.has_api_tokens() {
             return Ok(None);
@@ -148,7 +148,7 @@ impl ScriptRunner {
         let owner = self.add_token_owner("pipeline").await?;
         let token = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;
         node.await_agreement().await;
-        let count = node.gateway.nodes();
+        let count = node.gateway.node_count();
         let nodes = (0..count).map(|offset| HttpNode { index: (node.index + offset) % count, ..node.clone() });
         let nodes = nodes.filter(|node| node.gateway.view(node.index).is_some()).collect();
         Ok(Some(Pipeline { nodes, token, prefix: node.unique_name("git") }))
@@ -157,7 +157,7 @@ impl ScriptRunner {
     /// Two configurations are applied on two sides of a partition. Each creates a user and an app of its own, and both
     /// create a user and a group with the same name.
     pub async fn apply_conflict(&mut self) -> Result<()> {
-        let Some(pipeline) = self.pipeline().await?.filter(|it| it.nodes.len() > 1) else { return Ok(()) };
+        let Some(pipeline) = self.create_pipeline().await?.filter(|it| it.nodes.len() > 1) else { return Ok(()) };
         let revision = |name: &str| {
             let own = [("user", name, json!({})), ("app", name, json!({ "for": "everyone" }))];
             let contested = [("user", "both", json!({ "name": name })), ("group", "both", json!({}))];
@@ -168,12 +168,13 @@ impl ScriptRunner {
         }
         let mut expected = pipeline.converged_objects().await?;
         ensure!(expected.len() == 6, "objects are missing after concurrent runs: {expected:?}");
-        let (winner, loser) = if fields(&expected, "user", "both")["name"] == "a" { ("a", "b") } else { ("b", "a") };
+        let (winner, loser) =
+            if object_fields(&expected, "user", "both")["name"] == "a" { ("a", "b") } else { ("b", "a") };
         ensure!(
-            pipeline.plan(0, &revision(loser)).await?["problems"] != json!([]),
+            pipeline.request_plan(0, &revision(loser)).await?["problems"] != json!([]),
             "a configuration may change a user that another one owns"
         );
-        pipeline.apply(0, &pipeline.revision(loser, &[]).with("delete")).await?;
+        pipeline.apply(0, &pipeline.revision(loser, &[]).with_option("delete")).await?;
         expected.retain(|(_, name), _| name != loser);
         let remaining = pipeline.converged_objects().await?;
         ensure!(remaining == expected, "a configuration must delete only what it alone owns: {remaining:?}");
@@ -183,7 +184,7 @@ impl ScriptRunner {
     /// A configuration enables what it has disabled itself, but not what an administrator has disabled, even
     /// concurrently.
     pub async fn apply_after_disabling(&mut self) -> Result<()> {
-        let Some(pipeline) = self.pipeline().await? else { return Ok(()) };
+        let Some(pipeline) = self.create_pipeline().await? else { return Ok(()) };
         let full =
             pipeline.revision("main", &[("user", "user", json!({})), ("app", "app", json!({ "for": "everyone" }))]);
         let empty = pipeline.revision("main", &[]);
@@ -191,16 +192,16 @@ impl ScriptRunner {
             pipeline.apply(0, revision).await?;
             pipeline.expect_disabled(is_disabled, "a change in the files").await?;
         }
-        pipeline.disable(0).await?;
+        pipeline.disable_manually(0).await?;
         for revision in [&full, &empty, &full] {
             pipeline.apply(0, revision).await?;
             pipeline.expect_disabled(true, "an administrator disabled them").await?;
         }
-        pipeline.apply(0, &full.with("overwrite")).await?;
+        pipeline.apply(0, &full.with_option("overwrite")).await?;
         pipeline.expect_disabled(false, "a run that overwrites").await?;
         let [applying, disabling] = pipeline.partition();
         pipeline.apply(applying, &empty).await?;
-        pipeline.disable(disabling).await?;
+        pipeline.disable_manually(disabling).await?;
         pipeline.converged_objects().await?;
         pipeline.apply(0, &full).await?;
         pipeline.expect_disabled(true, "an administrator disabled them on another node").await

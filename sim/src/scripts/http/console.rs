@@ -2,13 +2,13 @@
 
 use super::*;
 use crate::client::ADMINS;
-use crate::client::api::basic;
+use crate::client::api::basic_auth_header;
 use crate::scripts::apps::GROUPS;
 use crate::scripts::request::Request;
 
 /// The client secret that a console page shows once.
 pub(super) fn client_secret(page: &Page) -> Result<String> {
-    page.between("Client secret</dt><dd><span class=\"copy\"><code>", "</code>")
+    page.text_between("Client secret</dt><dd><span class=\"copy\"><code>", "</code>")
 }
 
 impl HttpNode {
@@ -26,15 +26,15 @@ impl HttpNode {
     }
 
     async fn edit_and_expect(&self, page: &str, changed: &[(&str, &str)], path: &str, expected: Value) -> Result<()> {
-        let saved = self.fill_in(page, changed).await?;
+        let saved = self.submit_console_form(page, changed).await?;
         ensure!(saved.confirms_change(), "a valid form is rejected: {}", saved.summary());
         self.expect_stored(path, expected).await
     }
 
     async fn connect_app(&self, name: &str) -> Result<()> {
-        let (kind, group) = (self.one_of(&["web", "public", "service", "device"]), self.one_of(&["", GROUPS[0]]));
+        let (kind, group) = (self.choose(&["web", "public", "service", "device"]), self.choose(&["", GROUPS[0]]));
         let fields = [("kind", kind), ("name", name), ("redirect_uris", "https://own.example/back"), ("for", group)];
-        let connected = self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(200)?;
+        let connected = self.submit_console_form("/ui/apps/new?recipe=none", &fields).await?.expect(200)?;
         let (path, page) = (format!("clients/{name}"), format!("/ui/apps/{name}"));
         let rule = json!((!group.is_empty()).then_some([group]));
         self.expect_stored(&path, json!({ "client_name": name, "for": rule })).await?;
@@ -43,9 +43,12 @@ impl HttpNode {
             secret.is_some() == matches!(kind, "web" | "service"),
             "a client secret is missing or unexpected for an app of type {kind}"
         );
-        self.fill_in("/ui/apps/new?recipe=none", &fields).await?.expect(400).context("creating a duplicate app")?;
+        self.submit_console_form("/ui/apps/new?recipe=none", &fields)
+            .await?
+            .expect(400)
+            .context("creating a duplicate app")?;
         if let Some(secret) = secret {
-            let request = Request { authorization: Some(basic(name, &secret)), ..Request::default() };
+            let request = Request { authorization: Some(basic_auth_header(name, &secret)), ..Request::default() };
             let token = self.post_as_app("/token", &request.with("grant_type", "client_credentials")).await?;
             ensure!(token.is_success() == (kind == "service"), "{} for an app of type {kind}", token.summary());
             let settings = self.browse(&mut self.console_browser().await?, get(&format!("{page}/settings"))).await?;
@@ -62,15 +65,18 @@ impl HttpNode {
                 json!({ "for": rule }),
             )
             .await?;
-            match self.once_in(2) {
+            match self.one_in(2) {
                 true => self.press_button(&format!("{page}/use"), &[("for", "nobody")]).await?,
-                false => self.fill_in(&format!("{page}/access"), &[("who", "nobody")]).await?.confirms_change(),
+                false => {
+                    self.submit_console_form(&format!("{page}/access"), &[("who", "nobody")]).await?.confirms_change()
+                }
             };
             self.expect_stored(&path, json!({ "for": [] })).await?;
             self.press_button(&format!("{page}/use"), &[("for", if group.is_empty() { "all" } else { "former" })])
                 .await?;
             self.expect_stored(&path, json!({ "for": rule, "second_factor": "required" })).await?;
-            let empty = self.fill_in(&format!("{page}/access"), &[("who", "groups"), ("groups", "")]).await?;
+            let empty =
+                self.submit_console_form(&format!("{page}/access"), &[("who", "groups"), ("groups", "")]).await?;
             empty.expect(400).context("restricting an app to an empty list of groups")?;
         }
         Ok(())
@@ -86,7 +92,7 @@ impl HttpNode {
         self.edit_and_expect(page, &fields, path, expected.clone()).await?;
         self.edit_and_expect(page, &[("name", MARKUP)], path, expected).await?;
         for (scope, is_allowed) in [("write", true), ("", false)] {
-            self.fill_in(page, &[("scope", scope)]).await?;
+            self.submit_console_form(page, &[("scope", scope)]).await?;
             let stored = self.admin_api(Method::GET, path, &Value::Null).await?.json()?;
             let has_scope = stored["scope"].as_str().is_some_and(|scopes| scopes.contains("write"));
             ensure!(has_scope == is_allowed, "the console did not store the scopes selected for an app");
@@ -95,7 +101,7 @@ impl HttpNode {
     }
 
     async fn invite_user(&self, name: &str) -> Result<()> {
-        let (email, group) = (format!("{name}@example.org"), self.one_of(&["", GROUPS[1]]));
+        let (email, group) = (format!("{name}@example.org"), self.choose(&["", GROUPS[1]]));
         // A crafted address must not preselect the administrators' group.
         let crafted = self
             .browse(&mut self.console_browser().await?, get(&format!("/ui/people/new?typed=group%3D{ADMINS}")))
@@ -105,7 +111,8 @@ impl HttpNode {
             "a URL can preselect the administrators' group"
         );
         let fields = [("name", MARKUP), ("email", &email), ("group", group)];
-        let link = mail::link_in(&self.fill_in("/ui/people/new", &fields).await?.expect(200)?.text);
+        let link =
+            mail::extract_link_token(&self.submit_console_form("/ui/people/new", &fields).await?.expect(200)?.text);
         let (path, page) = (format!("users/{name}"), format!("/ui/people/{name}"));
         let groups = Vec::from_iter((!group.is_empty()).then_some(group));
         let invited = json!({ "name": MARKUP, "email": email, "email_verified": null, "groups": groups });
@@ -141,7 +148,7 @@ impl ScriptRunner {
     pub async fn fill_in_console(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("new");
-        match node.below(6) {
+        match node.random_below(6) {
             0..=2 => node.connect_app(&name).await,
             3 | 4 => node.invite_user(&name).await,
             _ => node.create_group(&name).await,

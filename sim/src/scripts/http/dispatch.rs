@@ -5,13 +5,13 @@ use std::any::Any;
 use symbolon_core::admin::*;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{AnswerDevice, GrantConsent, RevokeConsent};
-use symbolon_core::request::{Actor, AnyAnswer};
+use symbolon_core::request::{Actor, AnyResponse};
 
 use super::*;
 
 impl HttpNode {
-    /// Sends the requests for a question. Returns `None` if the question has no HTTP form in the simulation.
-    pub(super) async fn send_question(&self, question: &dyn Any) -> Result<Option<AnyAnswer>> {
+    /// Sends the HTTP requests for a core request. Returns `None` if it has no HTTP form in the simulation.
+    pub(super) async fn send_as_http(&self, question: &dyn Any) -> Result<Option<AnyResponse>> {
         self.send_to_peer().await;
         let beside = self.errand.beside.take();
         let beside = async {
@@ -20,10 +20,10 @@ impl HttpNode {
             }
         };
         let (answer, ()) = tokio::join!(Box::pin(self.dispatch(question)), beside);
-        self.record(answer)
+        self.record_failure(answer)
     }
 
-    async fn dispatch(&self, question: &dyn Any) -> Result<Option<AnyAnswer>> {
+    async fn dispatch(&self, question: &dyn Any) -> Result<Option<AnyResponse>> {
         /// The response contains the answer.
         macro_rules! answered {
             ($($kind:ident $method:ident,)*) => {$(
@@ -37,11 +37,11 @@ impl HttpNode {
         macro_rules! accepted {
             ($($kind:ident $method:ident,)*) => {$(
                 if let Some(question) = question.downcast_ref::<$kind>() {
-                    return Ok(Some(Box::new(self.compare(question, Box::pin(self.$method(question))).await?)));
+                    return Ok(Some(Box::new(self.compare_with_core(question, Box::pin(self.$method(question))).await?)));
                 }
             )*};
         }
-        // A user who makes a link needs a session, which the question does not name.
+        // A user who creates a link needs a session, which the core request does not identify.
         if question.downcast_ref::<MakeLink>().is_some_and(|link| link.maker != Actor::Operator) {
             return Ok(None);
         }
@@ -55,7 +55,7 @@ impl HttpNode {
             SetUpAuthenticator set_up_authenticator, ConfirmAuthenticator confirm_authenticator,
             NewRecoveryCodes renew_recovery_codes, BeginPasskeyRegistration begin_passkey, ReadLink read_link, MakeLink make_link,
             AddUser add_user, CreateClientWithOptions create_client, RotateSecret rotate_secret, RevokeConsent revoke_consent,
-            GrantConsent consent, ManageRegistration manage_registration,
+            GrantConsent grant_consent, ManageRegistration manage_registration,
             CreateApiToken create_api_token,
             CreateAppPassword create_app_password,
             CreateInvitation create_invitation,
@@ -68,7 +68,7 @@ impl HttpNode {
             RenameUser rename_user, RenameGroup rename_group,
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
-            DeleteClient delete_client, SetDenial set_denial, PutItem put_plain, RemoveItem remove_plain,
+            DeleteClient delete_client, SetDenial set_denial, PutItem put_crud_item, RemoveItem remove_crud_item,
             RevokeApiToken revoke_api_token, TransferApiToken transfer_api_token,
             RevokeAppPasswords revoke_app_passwords,
             EndSession end_session, SetWrappingKey set_wrapping_key,
@@ -78,7 +78,7 @@ impl HttpNode {
 
     /// Sends a request, and requires that the node accepts it over HTTP exactly if a probe of its core does. Returns
     /// the probe's answer.
-    pub(super) async fn compare<T, E, Q>(
+    pub(super) async fn compare_with_core<T, E, Q>(
         &self,
         question: &Q,
         send: impl Future<Output = Result<bool>>,
@@ -94,8 +94,8 @@ impl HttpNode {
         }
     }
 
-    /// Like [`HttpNode::compare`], for a request whose response contains the answer if it is accepted.
-    pub(super) async fn answer<T, E, Q>(
+    /// Like [`HttpNode::compare_with_core`], for a request whose HTTP response contains the result if it is accepted.
+    pub(super) async fn compare_and_extract<T, E, Q>(
         &self,
         question: &Q,
         send: impl Future<Output = Result<Option<T>>>,
@@ -108,7 +108,7 @@ impl HttpNode {
             received = send.await?;
             Ok(received.is_some())
         };
-        let predicted = self.compare(question, send).await?;
+        let predicted = self.compare_with_core(question, send).await?;
         Ok(received.map_or(predicted, Ok))
     }
 }

@@ -3,15 +3,15 @@
 
 use symbolon_core::oauth::Authorization;
 
-use super::browser::{SESSION, TRUSTED};
+use super::browser::{SESSION_COOKIE, TRUSTED_COOKIE};
 use super::oauth::CONSENT;
 use super::roles::OWN_PASSWORD;
 use super::sign_in::{SECOND_FACTOR_PATH, SIGN_IN};
 use super::*;
 use crate::client::ADMINS;
-use crate::scripts::authorization::{parameters, response_param};
+use crate::scripts::authorization::{authorization_params, response_param};
 use crate::scripts::codes::VERIFIER;
-use crate::scripts::keys::claims_of;
+use crate::scripts::keys::unverified_claims;
 use crate::scripts::request::Request;
 
 const REDIRECT_URI: &str = "https://own.example/back";
@@ -35,13 +35,13 @@ struct BrowserFlow<'a> {
     request: Request,
 }
 
-fn parameter(page: &Page, name: &str) -> Option<String> {
-    response_param(&Authorization::Back(page.next().filter(|address| address.starts_with(REDIRECT_URI))?), name)
+fn redirect_param(page: &Page, name: &str) -> Option<String> {
+    response_param(&Authorization::Back(page.next_url().filter(|address| address.starts_with(REDIRECT_URI))?), name)
 }
 
 impl HttpNode {
     pub(super) fn hostile_destination(&self) -> &'static str {
-        self.one_of(&HOSTILE_URLS)
+        self.choose(&HOSTILE_URLS)
     }
 
     pub(super) async fn add_own_app(&self, id: &str, needs_consent: bool) -> Result<()> {
@@ -68,16 +68,16 @@ impl BrowserFlow<'_> {
 
     /// Enters the password on the sign-in page to which `page` leads.
     async fn enter_password(&mut self, page: &Page) -> Result<Page> {
-        let address = page.next().unwrap_or_default();
+        let address = page.next_url().unwrap_or_default();
         let query = address.strip_prefix(SIGN_IN).and_then(|rest| rest.strip_prefix('?'));
         let query = query.with_context(|| format!("{}, expected the sign-in page", page.summary()))?;
         self.node.enter_password(&mut self.browser, query, (&self.name, OWN_PASSWORD)).await
     }
 
-    async fn answer_consent(&mut self, page: &Page, answer: &str) -> Result<Page> {
-        let page = self.node.follow(&mut self.browser, page).await?;
+    async fn submit_consent(&mut self, page: &Page, answer: &str) -> Result<Page> {
+        let page = self.node.follow_redirect(&mut self.browser, page).await?;
         let page = self.node.submit(&mut self.browser, &page, CONSENT, &[("answer", answer)]).await?;
-        self.node.follow(&mut self.browser, &page).await
+        self.node.follow_redirect(&mut self.browser, &page).await
     }
 
     /// Signs in, denies the app, then allows it. Returns the app's ID token.
@@ -86,27 +86,31 @@ impl BrowserFlow<'_> {
         let page = self.authorize(&request).await?;
         let page = self.enter_password(&page).await?;
         node.new_session(&self.browser)?;
-        let page = node.follow(&mut self.browser, &page).await?;
-        let denied = self.answer_consent(&page, "deny").await?;
-        ensure!(parameter(&denied, "error").as_deref() == Some("access_denied"), "denying consent has no effect");
-        let page = self.authorize(&request).await?;
-        let unanswered = self.answer_consent(&page, "").await?;
-        ensure!(unanswered.leads_to(CONSENT), "a consent form was accepted without an allow or deny decision");
-        let allowed = self.answer_consent(&unanswered, "allow").await?;
-        let code =
-            parameter(&allowed, "code").with_context(|| format!("{}, but no code was issued", allowed.summary()))?;
+        let page = node.follow_redirect(&mut self.browser, &page).await?;
+        let denied = self.submit_consent(&page, "deny").await?;
         ensure!(
-            parameter(&allowed, "state").as_ref() == request.form.get("state"),
+            redirect_param(&denied, "error").as_deref() == Some("access_denied"),
+            "denying consent has no effect"
+        );
+        let page = self.authorize(&request).await?;
+        let unanswered = self.submit_consent(&page, "").await?;
+        ensure!(unanswered.leads_to(CONSENT), "a consent form was accepted without an allow or deny decision");
+        let allowed = self.submit_consent(&unanswered, "allow").await?;
+        let code = redirect_param(&allowed, "code")
+            .with_context(|| format!("{}, but no code was issued", allowed.summary()))?;
+        ensure!(
+            redirect_param(&allowed, "state").as_ref() == request.form.get("state"),
             "the authorization response does not return the request's state"
         );
         let redemption = self.as_app(Request::default()).with("grant_type", "authorization_code").with("code", code);
-        let tokens =
-            node.tokens(&redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", VERIFIER)).await?;
+        let tokens = node
+            .request_tokens(&redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", VERIFIER))
+            .await?;
         tokens.id_token.context("the response contains no ID token")
     }
 
     fn as_app(&self, request: Request) -> Request {
-        Request { authorization: Some(crate::client::api::basic(&self.name, SECRET)), ..request }
+        Request { authorization: Some(crate::client::api::basic_auth_header(&self.name, SECRET)), ..request }
     }
 
     /// Tries the other forms of an authorization request in a browser that is signed in.
@@ -115,10 +119,11 @@ impl BrowserFlow<'_> {
         let posted = self.authorize(&request.with("response_mode", "form_post")).await?;
         ensure!(!posted.form(REDIRECT_URI)?.get("code").is_empty(), "the form posted to the app contains no code");
         let pushed = self.node.post_as_app("/par", &self.as_app(request.clone())).await?.expect(201)?.json()?;
-        let by_reference =
-            Request::default().with("client_id", &self.name).with("request_uri", text_in(&pushed, "request_uri")?);
+        let by_reference = Request::default()
+            .with("client_id", &self.name)
+            .with("request_uri", string_field(&pushed, "request_uri")?);
         ensure!(
-            parameter(&self.authorize(&by_reference).await?, "code").is_some(),
+            redirect_param(&self.authorize(&by_reference).await?, "code").is_some(),
             "no code was issued for a pushed request"
         );
         for path in ["/authorize", SIGN_IN, CONSENT] {
@@ -127,9 +132,9 @@ impl BrowserFlow<'_> {
         }
         let page = self.authorize(&request.with("prompt", "login")).await?;
         let page = self.enter_password(&page).await?;
-        let page = self.node.follow(&mut self.browser, &page).await?;
+        let page = self.node.follow_redirect(&mut self.browser, &page).await?;
         ensure!(
-            parameter(&page, "code").is_some(),
+            redirect_param(&page, "code").is_some(),
             "{}, but no code was issued after the user signed in again",
             page.summary()
         );
@@ -144,11 +149,11 @@ impl BrowserFlow<'_> {
         let elsewhere =
             request.with("id_token_hint", id_token).with("post_logout_redirect_uri", "https://evil.example");
         let mut asked = self.open(&format!("/ui/sign-out?{}", elsewhere.query())).await?.expect(200)?;
-        if node.once_in(2) {
+        if node.one_in(2) {
             asked = self.open(&format!("/ui/sign-out?{}", request.query())).await?.expect(200)?;
         }
         ensure!(before.session(&node.probe()).is_some(), "following a link signed the user out without confirmation");
-        if node.once_in(2) {
+        if node.one_in(2) {
             let page = node.submit(&mut self.browser, &asked, "/ui/sign-out", &[]).await?;
             ensure!(!page.text.contains("href=\"https://evil"), "the signed-out page links to another site");
         } else {
@@ -157,7 +162,7 @@ impl BrowserFlow<'_> {
             ensure!(page.leads_to(POST_LOGOUT_URI), "{}, expected a redirect to the app", page.summary());
         }
         ensure!(before.session(&node.probe()).is_none(), "the session is still valid after sign-out");
-        ensure!(self.browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
+        ensure!(self.browser.cookie(SESSION_COOKIE).is_none(), "the session cookie was not cleared on sign-out");
         Ok(())
     }
 
@@ -191,13 +196,14 @@ impl BrowserFlow<'_> {
         node.browse(&mut self.browser, post_form(SECOND_FACTOR_PATH, &[("code", &codes[0]), ("trust", "on")]))
             .await?;
         node.new_session(&self.browser)?;
-        self.browser = self.browser.clone().without(SESSION);
+        self.browser = self.browser.clone().without_cookie(SESSION_COOKIE);
         let page = node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
         ensure!(
             page.leads_to(SECOND_FACTOR_PATH),
             "a trusted browser skipped the second factor for the account page"
         );
-        let mut script = Browser::script().with_cookie(TRUSTED, self.browser.cookie(TRUSTED).unwrap_or_default());
+        let mut script = Browser::api_client()
+            .with_cookie(TRUSTED_COOKIE, self.browser.cookie(TRUSTED_COOKIE).unwrap_or_default());
         node.enter_password(&mut script, "", (&self.name, OWN_PASSWORD)).await?.expect(401)?;
         let body = json!({ "username": self.name, "password": OWN_PASSWORD });
         node.browse(&mut script, with_json(Method::POST, "/api/login", &body)).await?.expect(401)?;
@@ -218,16 +224,17 @@ impl ScriptRunner {
         let name = node.unique_name("own");
         node.add_own_user(&name, &[]).await?;
         node.add_own_app(&name, true).await?;
-        let request =
-            parameters(&name, REDIRECT_URI, "openid profile").with("state", MARKUP).with("login_hint", MARKUP);
+        let request = authorization_params(&name, REDIRECT_URI, "openid profile")
+            .with("state", MARKUP)
+            .with("login_hint", MARKUP);
         let mut journey = BrowserFlow { node, name, browser: Browser::default(), request };
-        journey.browser.stays = node.once_in(2);
-        match node.below(4) {
+        journey.browser.stays = node.one_in(2);
+        match node.random_below(4) {
             0 => journey.choose_destination().await,
             1 => journey.trust_browser().await,
             variant => {
                 let id_token = journey.sign_in_for_app().await?;
-                ensure!(claims_of(&id_token)["aud"] == journey.name, "the ID token is for another app");
+                ensure!(unverified_claims(&id_token)["aud"] == journey.name, "the ID token is for another app");
                 if variant == 2 { journey.vary_request().await } else { journey.sign_out_at_app(&id_token).await }
             }
         }

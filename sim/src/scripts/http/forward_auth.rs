@@ -1,11 +1,12 @@
-//! Forward auth, as a proxy and a browser use it. The ledger tracks the cookie of one permanent app, so every later
-//! sign-out, disabling and policy applies to it. Access changes are tested on a second, temporary app.
+//! Scripts that use forward auth as a proxy and a browser do. The ledger tracks the cookie of one permanent app, so
+//! every later sign-out, disabled account and policy applies to it. Access changes are tested on a second, temporary
+//! app.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
-use symbolon_core::apps::forward_auth::{Callback, CallbackResult, Check, Headers, Verdict};
+use symbolon_core::apps::forward_auth::{Callback, CallbackResult, ForwardAuthCheck, Headers, ProxyVerdict};
 use symbolon_core::request::Refusal;
 
-use super::browser::SESSION;
+use super::browser::SESSION_COOKIE;
 use super::*;
 use crate::scripts::keys::tamper;
 use crate::scripts::ledger::MARGIN_S;
@@ -17,24 +18,24 @@ const CODE_S: u64 = 50;
 
 /// A browser's cookies for one host, behind a proxy that names this app.
 #[derive(Clone)]
-struct Site {
+struct SiteBrowser {
     app: String,
     host: String,
     cookie: String,
 }
 
-impl Site {
-    fn new(app: &str, label: &str) -> Site {
-        Site { app: app.to_owned(), host: format!("{label}.portal.example"), cookie: String::new() }
+impl SiteBrowser {
+    fn new(app: &str, label: &str) -> SiteBrowser {
+        SiteBrowser { app: app.to_owned(), host: format!("{label}.portal.example"), cookie: String::new() }
     }
 
     /// The same browser after it has stored the first cookie of a response.
-    fn after(&self, page: &Page) -> Result<Site> {
+    fn with_cookie_from(&self, page: &Page) -> Result<SiteBrowser> {
         let (pair, attributes) = page.header("set-cookie").split_once("; ").with_context(|| page.summary())?;
         let has = |wanted: &str| attributes.split("; ").any(|attribute| attribute == wanted);
         let is_safe = ["Secure", "HttpOnly", "SameSite=Lax", "Path=/"].into_iter().all(has);
         ensure!(is_safe && pair.starts_with("__Host-"), "a protected site's cookie is not host-only and secure");
-        Ok(Site { cookie: pair.to_owned(), ..self.clone() })
+        Ok(SiteBrowser { cookie: pair.to_owned(), ..self.clone() })
     }
 
     fn headers(&self, method: &str, more: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
@@ -52,31 +53,31 @@ impl Site {
         self.headers("GET", &[]).into_iter().collect()
     }
 
-    fn check(&self, method: &str, more: &[(&'static str, &str)]) -> HttpRequest {
+    fn check_request(&self, method: &str, more: &[(&'static str, &str)]) -> HttpRequest {
         HttpRequest { headers: self.headers(method, more), ..get(&format!("/forward-auth/{}/check", self.app)) }
     }
 
     /// The user whom a probe admits.
     fn admitted_user(&self, probe: &Probe) -> Option<String> {
-        match probe.ask(Check { app: self.app.clone(), headers: self.plain_headers() }) {
-            Verdict::Session(user) => Some(user.user),
+        match probe.evaluate(ForwardAuthCheck { app: self.app.clone(), headers: self.plain_headers() }) {
+            ProxyVerdict::Session(user) => Some(user.user),
             _ => None,
         }
     }
 
-    fn redeems(&self, probe: &Probe, query: &str) -> bool {
-        let answer = probe.ask(Callback { query: query.to_owned().into(), headers: self.plain_headers() });
-        matches!(answer, Ok(CallbackResult::Continue { listing: Some(_), .. }))
+    fn can_redeem(&self, probe: &Probe, query: &str) -> bool {
+        let response = probe.evaluate(Callback { query: query.to_owned().into(), headers: self.plain_headers() });
+        matches!(response, Ok(CallbackResult::Continue { listing: Some(_), .. }))
     }
 }
 
 impl HttpNode {
     pub(super) fn next_node(&self, steps: usize) -> HttpNode {
-        HttpNode { index: (self.index + steps) % self.gateway.nodes(), ..self.clone() }
+        HttpNode { index: (self.index + steps) % self.gateway.node_count(), ..self.clone() }
     }
 
     /// Sends a proxy's request. The rules for the issuer's own cookies do not apply to the response.
-    async fn proxy(&self, request: HttpRequest) -> Result<Page> {
+    async fn send_as_proxy(&self, request: HttpRequest) -> Result<Page> {
         for _ in 0..RETRIES {
             let page = Page::new(&request, self.gateway.send(self.index, request.clone()).await?);
             if page.status != 503 {
@@ -89,58 +90,65 @@ impl HttpNode {
     }
 
     /// Every node must give this status to a script with the site's cookie: this one at once, the others once they agree.
-    async fn expect_everywhere(&self, site: &Site, status: u16, when: &'static str) -> Result<()> {
-        for step in 0..self.gateway.nodes() {
+    async fn expect_everywhere(&self, site: &SiteBrowser, status: u16, when: &'static str) -> Result<()> {
+        for step in 0..self.gateway.node_count() {
             if step == 1 {
                 self.await_agreement().await;
             }
-            self.next_node(step).proxy(site.check("GET", &[])).await?.expect(status).context(when)?;
+            self.next_node(step).send_as_proxy(site.check_request("GET", &[])).await?.expect(status).context(when)?;
         }
         Ok(())
     }
 
     /// Signs in to a site, with the next node for each step.
-    async fn open_site(&self, site: &Site, browser: &BrowserSession) -> Result<Site> {
+    async fn open_site(&self, site: &SiteBrowser, browser: &BrowserSession) -> Result<SiteBrowser> {
         self.await_agreement().await;
-        let navigate = || self.proxy(site.check("GET", &[("sec-fetch-mode", "navigate")]));
+        let navigate = || self.send_as_proxy(site.check_request("GET", &[("sec-fetch-mode", "navigate")]));
         let (started, other) = (navigate().await?.expect(303)?, navigate().await?.expect(303)?);
-        let (tab, other_tab) = (site.after(&started)?, site.after(&other)?);
+        let (tab, other_tab) = (site.with_cookie_from(&started)?, site.with_cookie_from(&other)?);
         let path = started.header("location").strip_prefix(ISSUER).context("a check does not lead to the issuer")?;
-        let cookie = Some(format!("{SESSION}={}", browser.cookie.as_str()));
+        let cookie = Some(format!("{SESSION_COOKIE}={}", browser.cookie.as_str()));
         let authorized = self.next_node(1).send(HttpRequest { cookie, ..get(path) }).await?.expect(303)?;
         let callback = format!("https://{}/.symbolon/callback?", site.host);
         let query = authorized.header("location").strip_prefix(&callback).context("a code leaves its site")?;
 
         let probe = self.probe();
         let swapped = query.replace(&started_state(&started)?, &started_state(&other)?);
-        let is_stolen = site.redeems(&probe, query) || other_tab.redeems(&probe, query);
-        ensure!(!is_stolen && !other_tab.redeems(&probe, &swapped), "a site's code works in another browser");
-        ensure!(!tab.redeems(&probe.later(CODE_S + MARGIN_S), query), "a site's code is accepted after it expired");
+        let is_stolen = site.can_redeem(&probe, query) || other_tab.can_redeem(&probe, query);
+        ensure!(!is_stolen && !other_tab.can_redeem(&probe, &swapped), "a site's code works in another browser");
+        ensure!(
+            !tab.can_redeem(&probe.advanced_by(CODE_S + MARGIN_S), query),
+            "a site's code is accepted after it expired"
+        );
 
         let request =
             HttpRequest { headers: tab.headers("GET", &[]), ..get(&format!("/.symbolon/callback?{query}")) };
-        let done = self.next_node(2).proxy(request).await?.expect(303)?;
+        let done = self.next_node(2).send_as_proxy(request).await?.expect(303)?;
         let is_back = done.header("location") == format!("https://{}/page?a=1", site.host);
         ensure!(is_back, "{}, and not to the requested page", done.summary());
-        site.after(&done)
+        site.with_cookie_from(&done)
     }
 
     /// Presents a valid cookie in the ways that must fail.
-    async fn misuse_site(&self, site: &Site) -> Result<()> {
-        let sibling = Site { host: "other.portal.example".into(), ..site.clone() };
+    async fn misuse_site(&self, site: &SiteBrowser) -> Result<()> {
+        let sibling = SiteBrowser { host: "other.portal.example".into(), ..site.clone() };
         let (name, value) = site.cookie.split_once('=').context("a cookie has no name")?;
-        let forged = Site { cookie: format!("{name}={}", tamper(value)), ..site.clone() };
-        let spelling = self.one_of(&["remote-user", "remote_groups", "remote.email", "remote_name"]);
+        let forged = SiteBrowser { cookie: format!("{name}={}", tamper(value)), ..site.clone() };
+        let spelling = self.choose(&["remote-user", "remote_groups", "remote.email", "remote_name"]);
         let from_sibling = ("origin", "https://other.portal.example");
         let attempts = [
-            (sibling.check("GET", &[]), 401, "a site's cookie opens another host"),
-            (forged.check("GET", &[]), 401, "a forged site cookie is accepted"),
-            (site.check("GET", &[(spelling, "alice")]), 403, "a forged identity header is admitted"),
-            (site.check("POST", &[from_sibling]), 403, "a cross-origin write is admitted"),
-            (site.check("GET", &[from_sibling, ("sec-websocket-key", "AA")]), 403, "a foreign WebSocket is admitted"),
+            (sibling.check_request("GET", &[]), 401, "a site's cookie opens another host"),
+            (forged.check_request("GET", &[]), 401, "a forged site cookie is accepted"),
+            (site.check_request("GET", &[(spelling, "alice")]), 403, "a forged identity header is admitted"),
+            (site.check_request("POST", &[from_sibling]), 403, "a cross-origin write is admitted"),
+            (
+                site.check_request("GET", &[from_sibling, ("sec-websocket-key", "AA")]),
+                403,
+                "a foreign WebSocket is admitted",
+            ),
         ];
         for (request, status, problem) in attempts {
-            self.proxy(request).await?.expect(status).context(problem)?;
+            self.send_as_proxy(request).await?.expect(status).context(problem)?;
         }
         Ok(())
     }
@@ -148,9 +156,11 @@ impl HttpNode {
     /// Creates an app under the wildcard, and changes a user's access to it.
     async fn change_site_access(&self, browser: &BrowserSession) -> Result<()> {
         let id = self.unique_name("vault");
-        let (site, path) = (Site::new(&id, &id), format!("clients/{id}"));
-        self.admin_api(Method::POST, "clients", &profile(&id, &format!("https://{}", site.host))).await?.json()?;
-        self.expect_everywhere(&Site::new(PORTAL, &id), 403, "a wildcard covers another app's host").await?;
+        let (site, path) = (SiteBrowser::new(&id, &id), format!("clients/{id}"));
+        self.admin_api(Method::POST, "clients", &app_profile(&id, &format!("https://{}", site.host)))
+            .await?
+            .json()?;
+        self.expect_everywhere(&SiteBrowser::new(PORTAL, &id), 403, "a wildcard covers another app's host").await?;
         let site = self.open_site(&site, browser).await?;
         self.expect_everywhere(&site, 200, "after a sign-in").await?;
         let denial = format!("{path}/denied/{}", browser.who);
@@ -175,7 +185,7 @@ fn started_state(page: &Page) -> Result<String> {
     Ok(state.context("a sign-in for a site has no state")?.to_owned())
 }
 
-fn profile(id: &str, origin: &str) -> Value {
+fn app_profile(id: &str, origin: &str) -> Value {
     json!({ "client_id": id, "client_name": id, "protect": true, "origins": [origin] })
 }
 
@@ -183,30 +193,32 @@ impl ScriptRunner {
     /// Creates the permanent app unless it exists. Returns false while a member runs an older version.
     async fn prepare_portal(&self) -> Result<bool> {
         let refusal = |id: &str, origin: &str| -> Result<Option<Refusal>> {
-            let mut fields = profile(id, origin);
+            let mut fields = app_profile(id, origin);
             let given = ClientOptions::take(&mut fields)?;
-            Ok(self.probe().ask(CreateClientWithOptions(new_client(&fields)?, given)).err())
+            Ok(self.probe().evaluate(CreateClientWithOptions(new_client(&fields)?, given)).err())
         };
         if refusal("unused", "https://unused.example")?.is_some() {
             return Ok(false);
         }
         if refusal(PORTAL, WILDCARD)?.is_none() {
-            self.http()?.admin_api(Method::POST, "clients", &profile(PORTAL, WILDCARD)).await?.json()?;
+            self.http()?.admin_api(Method::POST, "clients", &app_profile(PORTAL, WILDCARD)).await?.json()?;
         }
         Ok(true)
     }
 
     /// Signs in to the permanent app, and records the cookie in the ledger.
-    async fn track_site(&mut self, browser: &BrowserSession) -> Result<Site> {
-        let (who, site) = (self.who, self.http()?.open_site(&Site::new(PORTAL, "wiki"), browser).await?);
-        let held = site.clone();
+    async fn track_site(&mut self, browser: &BrowserSession) -> Result<SiteBrowser> {
+        let (who, site) = (self.who, self.http()?.open_site(&SiteBrowser::new(PORTAL, "wiki"), browser).await?);
+        let tracked = site.clone();
         let credential = Credential::new(format!("{who}'s cookie for a protected site"), move |probe, _| {
-            let user = held.admitted_user(probe);
+            let user = tracked.admitted_user(probe);
             ensure!(user.as_ref().is_none_or(|user| *user == who.to_string()), "the app receives another user");
             Ok(user.is_some())
         });
         let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
-        self.track(credential.needs(Precondition::MeetsPolicy(who, browser.factors)).until(browser.expires_s()))?;
+        self.track(
+            credential.requires(Precondition::MeetsPolicy(who, browser.factors)).expires_at(browser.expires_s()),
+        )?;
         Ok(site)
     }
 
@@ -215,7 +227,7 @@ impl ScriptRunner {
         if !self.prepare_portal().await? {
             return Ok(());
         }
-        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         let site = self.track_site(&browser).await?;
         node.expect_everywhere(&site, 200, "after a sign-in").await?;
         node.misuse_site(&site).await?;
@@ -223,7 +235,7 @@ impl ScriptRunner {
 
         let sign_out = |relation| {
             let headers = site.headers("GET", &[("sec-fetch-site", relation)]);
-            node.proxy(HttpRequest { headers, ..get("/.symbolon/logout") })
+            node.send_as_proxy(HttpRequest { headers, ..get("/.symbolon/logout") })
         };
         sign_out("same-site").await?.expect(303)?;
         node.expect_everywhere(&site, 200, "after another site linked to the sign-out path").await?;
@@ -232,7 +244,7 @@ impl ScriptRunner {
         node.expect_everywhere(&site, 401, "after the user signed out").await?;
         self.expect_logout_tokens(&browser).await?;
         // Later scripts revoke this cookie.
-        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         self.track_site(&browser).await.map(drop)
     }
 }

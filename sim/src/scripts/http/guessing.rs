@@ -3,14 +3,14 @@
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::login::{ConfirmAuthenticator, SetUpAuthenticator, totp};
 
-use super::browser::{KNOWN_BROWSER, SESSION};
+use super::browser::{KNOWN_BROWSER, SESSION_COOKIE};
 use super::roles::{HELP_DESK, OWN_PASSWORD};
 use super::sign_in::SECOND_FACTOR_PATH;
 use super::*;
 use crate::scripts::request::Request;
 
 /// The wrong guesses that a node allows for one user before it refuses further attempts.
-const GUESSES: usize = 10;
+const MAX_GUESSES: usize = 10;
 
 impl HttpNode {
     /// Gives a user an authenticator app, and returns their recovery codes.
@@ -26,14 +26,14 @@ impl HttpNode {
     /// spelled in one of the ways that sign them in. Returns whether the password is accepted.
     async fn try_password(&self, browser: &Browser, user: &str, password: &str) -> Result<bool> {
         let spellings = [user.to_owned(), user.to_uppercase(), format!("{user} "), format!("{user}@example.org")];
-        let (mut browser, name) = (browser.clone(), spellings[self.below(spellings.len())].as_str());
+        let (mut browser, name) = (browser.clone(), spellings[self.random_below(spellings.len())].as_str());
         let body = json!({ "username": name, "password": password });
-        let mut request = match self.below(3) {
+        let mut request = match self.random_below(3) {
             0 if password != OWN_PASSWORD => with_json(Method::POST, "/api/login", &body),
             1 => with_json(Method::POST, "/api/auth/login", &body),
             _ => post_form(sign_in::SIGN_IN, &[("username", name), ("password", password)]),
         };
-        request.headers.push(("x-forwarded-for", format!("198.51.100.{}", self.below(200))));
+        request.headers.push(("x-forwarded-for", format!("198.51.100.{}", self.random_below(200))));
         let page = self.browse(&mut browser, request).await?;
         Ok(page.is_success() || page.leads_to(SECOND_FACTOR_PATH) || page.text.contains("\"second_factor_required\""))
     }
@@ -49,11 +49,12 @@ impl HttpNode {
     }
 
     async fn guess_passwords(&self, user: &str) -> Result<()> {
-        let known = self.sign_in_as(Browser::default(), user, OWN_PASSWORD).await?.without(SESSION);
-        let others = self.sign_in_as(Browser::default(), HELP_DESK, OWN_PASSWORD).await?.without(SESSION);
+        let known = self.sign_in_as(Browser::default(), user, OWN_PASSWORD).await?.without_cookie(SESSION_COOKIE);
+        let others =
+            self.sign_in_as(Browser::default(), HELP_DESK, OWN_PASSWORD).await?.without_cookie(SESSION_COOKIE);
         let unknown = [Browser::default(), others, Browser::default().with_cookie(KNOWN_BROWSER, "forged")];
-        for _ in 1..GUESSES {
-            self.guess_wrong(&unknown[self.below(unknown.len())], user, 1).await?;
+        for _ in 1..MAX_GUESSES {
+            self.guess_wrong(&unknown[self.random_below(unknown.len())], user, 1).await?;
         }
         // A correct password neither counts as a guess nor resets the count.
         for _ in 0..2 {
@@ -71,14 +72,14 @@ impl HttpNode {
             self.try_password(&unknown[0], HELP_DESK, OWN_PASSWORD).await?,
             "failed attempts for one user locked out another user"
         );
-        self.gateway.sleep(self.one_of(&[0, 1000])).await;
+        self.gateway.sleep(self.choose(&[0, 1000])).await;
         for browser in &unknown {
             ensure!(
                 !self.try_password(browser, user, OWN_PASSWORD).await?,
                 "a password is still checked after ten failed attempts"
             );
         }
-        self.guess_wrong(&known, user, GUESSES).await?;
+        self.guess_wrong(&known, user, MAX_GUESSES).await?;
         ensure!(
             !self.try_password(&known, user, OWN_PASSWORD).await?,
             "password attempts from a known browser are not rate limited"
@@ -92,10 +93,10 @@ impl HttpNode {
         let mut browser = Browser::default();
         let page = self.enter_password(&mut browser, "", (user, OWN_PASSWORD)).await?;
         ensure!(page.leads_to(SECOND_FACTOR_PATH), "{}, expected the second-factor page", page.summary());
-        let passwords = self.below(GUESSES / 2);
+        let passwords = self.random_below(MAX_GUESSES / 2);
         self.guess_wrong(&Browser::default(), user, passwords).await?;
-        for _ in passwords..GUESSES {
-            let page = match self.below(3) {
+        for _ in passwords..MAX_GUESSES {
+            let page = match self.random_below(3) {
                 0 => {
                     let body = json!({ "username": user, "password": OWN_PASSWORD, "code": "no code" });
                     self.send(with_json(Method::POST, "/api/auth/login", &body)).await?
@@ -112,7 +113,7 @@ impl HttpNode {
             ensure!(!page.is_success(), "{user} signed in with an incorrect code");
         }
         self.browse(&mut browser, post_form(SECOND_FACTOR_PATH, &[("code", &codes[0]), ("recovers", "on")])).await?;
-        ensure!(browser.cookie(SESSION).is_none(), "a code is still checked after ten failed attempts");
+        ensure!(browser.cookie(SESSION_COOKIE).is_none(), "a code is still checked after ten failed attempts");
         Ok(())
     }
 
@@ -122,7 +123,7 @@ impl HttpNode {
             let request = post_form("/ui/device/confirm", &[("user_code", code)]);
             self.browse(&mut browser.clone(), request).await.map(|page| page.status == 200)
         };
-        for _ in 1..GUESSES {
+        for _ in 1..MAX_GUESSES {
             ensure!(!is_found("BCDF-GHJK").await?, "an incorrect user code matched a device");
         }
         ensure!(is_found(code).await?, "a user was locked out after only nine incorrect user codes");
@@ -137,14 +138,14 @@ impl ScriptRunner {
         let node = self.http()?;
         let user = node.unique_name("guessed");
         node.add_own_user(&user, &[]).await?;
-        match node.below(5) {
+        match node.random_below(5) {
             0 | 1 => node.guess_passwords(&user).await,
             2 | 3 => node.guess_codes(&user).await,
             _ => {
                 let probe = self.probe();
                 let request = Request::from_app(&probe, &self.ledger, App::Stranger, "").with("scope", "openid");
                 let (device_code, user_code) = self.begin_device(&request).await?;
-                let poll = Request::grant(&probe, &self.ledger, App::Stranger, devices::GRANT)
+                let poll = Request::for_grant(&probe, &self.ledger, App::Stranger, devices::GRANT)
                     .with("device_code", device_code);
                 for expected in ["authorization_pending", "authorization_pending", "slow_down"] {
                     let page = node.post_as_app("/token", &poll).await?;

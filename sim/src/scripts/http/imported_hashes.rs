@@ -9,7 +9,7 @@ use symbolon_core::login::{FirstFactorResult, LogIn};
 use super::*;
 use crate::scripts::accounts::{new_password, new_user};
 
-fn log_in(name: &str, password: &str) -> LogIn {
+fn login_request(name: &str, password: &str) -> LogIn {
     LogIn { username: name.to_owned(), password: password.to_owned().into() }
 }
 
@@ -28,7 +28,7 @@ impl ScriptRunner {
         }
         let names = ["changed", "replaced", "kept"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let [changed, replaced, kept] = &names;
-        let (old, new) = (self.probe().unique(), self.probe().unique());
+        let (old, new) = (self.probe().unique_string(), self.probe().unique_string());
         let users = names.each_ref().map(|name| json!({ "name": name, "password_hash": salted_sha256(&old, name) }));
         let body = json!({ "options": { "source": "ldif" }, "records": { "users": users } });
         let page = self.http()?.admin_api(Method::POST, "import", &body).await?;
@@ -40,16 +40,16 @@ impl ScriptRunner {
         // Either write may have the later timestamp.
         let signs_in_first = self.once_in(2);
         if signs_in_first {
-            self.ask(log_in(changed, &old)).await?;
+            self.request(login_request(changed, &old)).await?;
         }
         self.replica.spawn_at_peer(new_password(changed.clone(), &new));
         self.replica.spawn_at_peer(DeleteUser { name: replaced.clone() });
         self.replica.spawn_at_peer(new_user(replaced, &new, json!({})));
-        self.replica.spawn_at_peer(log_in(kept, &old));
-        let passed = self.ask(log_in(kept, &old)).await?;
-        self.ask(log_in(replaced, &old)).await?;
+        self.replica.spawn_at_peer(login_request(kept, &old));
+        let passed = self.request(login_request(kept, &old)).await?;
+        self.request(login_request(replaced, &old)).await?;
         if !signs_in_first {
-            self.ask(log_in(changed, &old)).await?;
+            self.request(login_request(changed, &old)).await?;
         }
         self.replica.rejoin().await;
 

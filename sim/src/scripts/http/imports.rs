@@ -5,11 +5,11 @@ use symbolon_core::login::FirstFactorResult;
 use symbolon_core::oauth::Authorize;
 
 use super::imported_hashes::salted_sha256;
-use super::mail::{DELIVERY_MS, FORGOT};
+use super::mail::{DELIVERY_MS, FORGOT_PASSWORD_PATH};
 use super::*;
 use crate::client::ADMINS;
 use crate::scripts::apps::GROUPS;
-use crate::scripts::authorization::{parameters, response_param};
+use crate::scripts::authorization::{authorization_params, response_param};
 use crate::scripts::keys::{Key, base64url};
 
 const PASSWORD: &str = "the password at the former server";
@@ -17,7 +17,7 @@ const NEW_PASSWORD: &str = "a password that was set here";
 const REDIRECT_URI: &str = "https://imported.example/back";
 
 /// The record of a user with [`PASSWORD`] and these fields.
-fn user(name: &str, mut fields: Value) -> Value {
+fn user_record(name: &str, mut fields: Value) -> Value {
     (fields["name"], fields["password_hash"]) = (json!(name), json!(salted_sha256(PASSWORD, name)));
     fields
 }
@@ -27,38 +27,38 @@ fn app_profile() -> Value {
 }
 
 /// The record of an app that admits these groups.
-fn app(id: &str, groups: &[&str]) -> Value {
+fn app_record(id: &str, groups: &[&str]) -> Value {
     json!({ "client_id": id, "profile": app_profile(), "groups": groups })
 }
 
 /// Whether the user signs in with [`PASSWORD`], and the app receives a code.
 fn has_access(probe: &Probe, name: &str, app: &str) -> bool {
     let Some(FirstFactorResult::In(logged_in)) = probe.log_in(name, PASSWORD) else { return false };
-    let query = parameters(app, REDIRECT_URI, "openid").query();
-    response_param(&probe.ask(Authorize::new(&query, Some(logged_in.cookie))), "code").is_some()
+    let query = authorization_params(app, REDIRECT_URI, "openid").query();
+    response_param(&probe.evaluate(Authorize::new(&query, Some(logged_in.cookie))), "code").is_some()
 }
 
-fn password_of(name: &'static str, password: &'static str) -> Credential {
+fn password_credential(name: &'static str, password: &'static str) -> Credential {
     Credential::new(format!("a password of {name}"), move |probe, _| Ok(probe.log_in(name, password).is_some()))
 }
 
-fn access_of(name: &'static str, app: &'static str) -> Credential {
+fn access_credential(name: &'static str, app: &'static str) -> Credential {
     Credential::new(format!("the access of {name} to {app}"), move |probe, _| Ok(has_access(probe, name, app)))
 }
 
 /// The export that [`ScriptRunner::repeat_import`] imports. Its users have no `sub`, whose reservation alone would prevent
 /// the return of a deleted user.
 fn repeated_export() -> Value {
-    let member = |name| user(name, json!({ "groups": ["crew"] }));
+    let member = |name| user_record(name, json!({ "groups": ["crew"] }));
     json!({
         "groups": [{ "name": "crew" }, { "name": "disbanded" }],
         "users": (["unchanged", "departed", "demoted", "rekeyed"].map(member)),
-        "apps": [app("logbook", &["crew"]), app("retired", &["crew"])],
+        "apps": [app_record("logbook", &["crew"]), app_record("retired", &["crew"])],
     })
 }
 
 /// The paths in the admin API of the records of [`repeated_export`] that are deleted after the first import.
-const DELETED: [&str; 3] = ["users/departed", "clients/retired", "groups/disbanded"];
+const DELETED_PATHS: [&str; 3] = ["users/departed", "clients/retired", "groups/disbanded"];
 
 impl HttpNode {
     pub(super) async fn import(&self, options: Value, records: Value) -> Result<Page> {
@@ -74,7 +74,7 @@ impl HttpNode {
         if self.probe().log_in(name, password).is_none() {
             return Ok(false);
         }
-        let mut script = self.sign_in_as(Browser::script(), name, password).await?;
+        let mut script = self.sign_in_as(Browser::api_client(), name, password).await?;
         Ok(self.browse(&mut script, get("/api/admin/users")).await?.is_success())
     }
 
@@ -87,7 +87,9 @@ impl HttpNode {
     /// Whether "Forgot your password?" sends this user a link.
     async fn mails_reset_link(&self, name: &str) -> Result<bool> {
         self.take_mails();
-        self.browse(&mut Browser::default(), post_form(FORGOT, &[("username", name)])).await?.expect(200)?;
+        self.browse(&mut Browser::default(), post_form(FORGOT_PASSWORD_PATH, &[("username", name)]))
+            .await?
+            .expect(200)?;
         self.gateway.sleep(DELIVERY_MS).await;
         Ok(!self.take_mails().is_empty())
     }
@@ -112,7 +114,7 @@ impl ScriptRunner {
         reports.push(import(&node).await?);
         node.await_agreement().await;
         for at in [&node, &node.next_node(1)] {
-            for path in DELETED {
+            for path in DELETED_PATHS {
                 let page = at.admin_api(Method::GET, path, &Value::Null).await?;
                 page.expect(404).context("a repeated import restored a deleted record")?;
             }
@@ -123,22 +125,22 @@ impl ScriptRunner {
     }
 
     async fn change_imported_records(&mut self, node: &HttpNode) -> Result<()> {
-        self.track(access_of("unchanged", "logbook"))?;
-        self.track(password_of("demoted", PASSWORD))?;
+        self.track(access_credential("unchanged", "logbook"))?;
+        self.track(password_credential("demoted", PASSWORD))?;
         for (credential, why) in [
-            (password_of("departed", PASSWORD), "the user was deleted"),
-            (password_of("rekeyed", PASSWORD), "the password was changed"),
-            (access_of("unchanged", "retired"), "the app was deleted"),
-            (access_of("demoted", "logbook"), "the user was removed from the group"),
+            (password_credential("departed", PASSWORD), "the user was deleted"),
+            (password_credential("rekeyed", PASSWORD), "the password was changed"),
+            (access_credential("unchanged", "retired"), "the app was deleted"),
+            (access_credential("demoted", "logbook"), "the user was removed from the group"),
         ] {
             let number = self.track(credential)?;
-            self.ledger.end(Dependency::Credential(number), why);
+            self.ledger.revoke_dependents(Dependency::Credential(number), why);
         }
-        for path in DELETED.into_iter().chain(["users/demoted/groups/crew"]) {
+        for path in DELETED_PATHS.into_iter().chain(["users/demoted/groups/crew"]) {
             node.delete(path).await?;
         }
         node.admin_api(Method::PATCH, "users/rekeyed", &json!({ "password": NEW_PASSWORD })).await?.json()?;
-        self.track(password_of("rekeyed", NEW_PASSWORD)).map(drop)
+        self.track(password_credential("rekeyed", NEW_PASSWORD)).map(drop)
     }
 
     /// One import grants roles with the `administrators` option. Later imports on a peer try every way without it.
@@ -148,7 +150,7 @@ impl ScriptRunner {
         let [source, chief, operator, heir] = ["roles", "chief", "operator", "heir"].map(|it| node.unique_name(it));
         let [administrator, member] = [json!({ "administrator": true }), json!({ "groups": ["ops"] })];
         let options = json!({ "source": source, "administrators": true, "map_groups": { "ops": ADMINS } });
-        let users = [user(&chief, administrator.clone()), user(&operator, member.clone())];
+        let users = [user_record(&chief, administrator.clone()), user_record(&operator, member.clone())];
         node.import(options, json!({ "groups": [{ "name": "ops" }], "users": users })).await?.json()?;
         node.await_agreement().await;
         for name in [&chief, &operator] {
@@ -157,9 +159,9 @@ impl ScriptRunner {
 
         // The group is still mapped, and the deleted administrator's name is free again.
         peer.delete(&format!("users/{chief}")).await?;
-        let records = json!({ "groups": [{ "name": "ops" }], "users": [user(&heir, member)] });
+        let records = json!({ "groups": [{ "name": "ops" }], "users": [user_record(&heir, member)] });
         peer.import(json!({ "source": source }), records).await?.json()?;
-        let records = json!({ "users": [user(&chief, administrator)] });
+        let records = json!({ "users": [user_record(&chief, administrator)] });
         peer.import(json!({ "source": node.unique_name("later") }), records).await?.json()?;
         for name in [&heir, &chief] {
             ensure!(peer.probe().log_in(name, PASSWORD).is_some(), "the imported user {name} cannot sign in");
@@ -171,22 +173,22 @@ impl ScriptRunner {
             let name = node.unique_name(&format!("in-{group}"));
             let map_groups = role.map_or(json!({}), |role| json!({ group: role }));
             let records =
-                json!({ "groups": [{ "name": group }], "users": [user(&name, json!({ "groups": [group] }))] });
+                json!({ "groups": [{ "name": group }], "users": [user_record(&name, json!({ "groups": [group] }))] });
             peer.import(json!({ "source": name, "map_groups": map_groups }), records).await?;
             peer.expect_no_role(&name, PASSWORD).await?;
         }
-        self.import_namesakes(&node, &peer).await
+        self.import_name_collisions(&node, &peer).await
     }
 
     /// Two sides of a partition import one name from different sources, and only the first imports an administrator.
-    async fn import_namesakes(&self, node: &HttpNode, peer: &HttpNode) -> Result<()> {
+    async fn import_name_collisions(&self, node: &HttpNode, peer: &HttpNode) -> Result<()> {
         if !self.replica.has_peer() {
             return Ok(());
         }
         let name = node.unique_name("namesake");
         node.await_agreement().await;
         self.replica.isolate();
-        let records = json!({ "users": [user(&name, json!({ "administrator": true }))] });
+        let records = json!({ "users": [user_record(&name, json!({ "administrator": true }))] });
         node.import(json!({ "source": "staff", "administrators": true }), records).await?.json()?;
         let records = json!({ "users": [{ "name": name, "password": NEW_PASSWORD }] });
         peer.import(json!({ "source": "guests" }), records).await?.json()?;
@@ -203,8 +205,8 @@ impl ScriptRunner {
             json!({ "secret": "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", "algorithm": "MD5", "digits": 6, "period": 30 });
         let key = Key(self.ledger.script_count);
         let passkey = json!({
-            "credential_id": base64url(&key.point()[..]),
-            "public_key": base64url(&key.cose()[..]),
+            "credential_id": base64url(&key.public_point()[..]),
+            "public_key": base64url(&key.to_cose()[..]),
             "rp_id": "former.example",
             "second_factor": true,
         });
@@ -218,7 +220,7 @@ impl ScriptRunner {
         let member = |name: &str, mut fields: Value| {
             fields["profile"] = json!({ "email": format!("{name}@example.org"), "email_verified": true });
             fields["groups"] = json!([group, skipped]);
-            user(name, fields)
+            user_record(name, fields)
         };
         let users = closed_users.iter().map(|(name, fields, _)| member(name, fields.clone()));
         let users: Vec<Value> = users.chain([member(&complete, json!({}))]).collect();
@@ -230,7 +232,12 @@ impl ScriptRunner {
         (former["client_id"], former["for"]) = (json!(reused_id), json!([GROUPS[0]]));
         node.admin_api(Method::POST, "clients", &former).await?.json()?;
         node.delete(&format!("clients/{reused_id}")).await?;
-        let apps = [app(&open, &[&group]), app(no_rule, &[]), app(no_group, &[&skipped]), app(reused_id, &[])];
+        let apps = [
+            app_record(&open, &[&group]),
+            app_record(no_rule, &[]),
+            app_record(no_group, &[&skipped]),
+            app_record(reused_id, &[]),
+        ];
         let records = json!({ "groups": [{ "name": group }, { "name": skipped }], "users": users, "apps": apps });
         node.import(json!({ "source": node.unique_name("closed"), "skip_groups": [skipped] }), records)
             .await?

@@ -3,28 +3,28 @@
 use symbolon_core::admin::{CreateInvitation, NewInvitation, RevokeInvitation, UseInvitation};
 use symbolon_core::time::Wall;
 
-use super::sign_in::AnswerOf;
+use super::sign_in::ResponseOf;
 use super::*;
 
 impl HttpNode {
-    pub(super) async fn create_invitation(&self, question: &CreateInvitation) -> AnswerOf<CreateInvitation> {
+    pub(super) async fn create_invitation(&self, question: &CreateInvitation) -> ResponseOf<CreateInvitation> {
         let (lifetime_s, groups) = (question.lifetime.as_secs(), &question.groups);
         let send = async {
-            let (id, link) = if self.once_in(2) {
+            let (id, link) = if self.one_in(2) {
                 let (uses, days) = (question.max_uses.to_string(), (lifetime_s / DAY_S).to_string());
                 let mut fields = vec![("description", MARKUP), ("uses", &uses), ("days", &days)];
                 fields.extend(groups.iter().map(|group| ("group", group.as_str())));
-                let page = self.fill_in("/ui/invitations/new", &fields).await?;
+                let page = self.submit_console_form("/ui/invitations/new", &fields).await?;
                 if page.status != 200 {
                     return Ok(None);
                 }
-                (page.between("id=\"invitation\">", "<")?, page.between("id=\"link\">", "<")?)
+                (page.text_between("id=\"invitation\">", "<")?, page.text_between("id=\"link\">", "<")?)
             } else {
                 let body = json!({ "expires_in_s": lifetime_s, "max_uses": question.max_uses, "groups": groups });
                 let Ok(created) = self.admin_api(Method::POST, "invitations", &body).await?.json() else {
                     return Ok(None);
                 };
-                (text_in(&created, "id")?, text_in(&created, "link")?)
+                (string_field(&created, "id")?, string_field(&created, "link")?)
             };
             let list = self.browse(&mut self.console_browser().await?, get("/ui/invitations")).await?.expect(200)?;
             ensure!(
@@ -33,12 +33,14 @@ impl HttpNode {
             );
             Ok(Some(NewInvitation { id, link: link.into(), expires: Wall::from_seconds(self.now_s() + lifetime_s) }))
         };
-        self.answer(question, send).await
+        self.compare_and_extract(question, send).await
     }
 
     pub(super) async fn revoke_invitation(&self, RevokeInvitation { id }: &RevokeInvitation) -> Result<bool> {
-        match self.once_in(2) {
-            true => Ok(self.fill_in(&format!("/ui/invitations/{id}/revoke"), &[]).await?.confirms_change()),
+        match self.one_in(2) {
+            true => {
+                Ok(self.submit_console_form(&format!("/ui/invitations/{id}/revoke"), &[]).await?.confirms_change())
+            }
             false => self.admin_api_accepts(Method::DELETE, &format!("invitations/{id}")).await,
         }
     }

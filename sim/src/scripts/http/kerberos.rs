@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use symbolon_core::admin::SetDisabled;
 use symbolon_core::testkit::kerberos::TokenFraming;
 
-use super::browser::SESSION;
+use super::browser::SESSION_COOKIE;
 use super::sign_in::SIGN_IN;
 use super::*;
 use crate::environment::kerberos::{USERS, ticket};
@@ -20,12 +20,12 @@ fn with_token(path: &str, token: &[u8]) -> HttpRequest {
 
 impl HttpNode {
     /// A token with a new authenticator.
-    fn token_of(&self, principal: &str) -> Vec<u8> {
-        self.one_of(&TokenFraming::ALL).token(&ticket(principal), self.probe().unique().as_bytes())
+    fn negotiate_token(&self, principal: &str) -> Vec<u8> {
+        self.choose(&TokenFraming::ALL).token(&ticket(principal), self.probe().unique_string().as_bytes())
     }
 
     fn running_nodes(&self) -> impl Iterator<Item = HttpNode> {
-        let running = (0..self.gateway.nodes()).filter(|index| self.gateway.view(*index).is_some());
+        let running = (0..self.gateway.node_count()).filter(|index| self.gateway.view(*index).is_some());
         running.map(|index| HttpNode { index, ..self.clone() })
     }
 
@@ -33,7 +33,7 @@ impl HttpNode {
     async fn expect_form(&self, token: &[u8], what: &str) -> Result<()> {
         let mut browser = Browser::default();
         let page = self.browse(&mut browser, with_token(SIGN_IN, token)).await?;
-        ensure!(browser.cookie(SESSION).is_none(), "{what} opens a session");
+        ensure!(browser.cookie(SESSION_COOKIE).is_none(), "{what} opens a session");
         ensure!(page.status != 401, "{what} is answered with another challenge");
         page.form(SIGN_IN).map(drop)
     }
@@ -41,9 +41,9 @@ impl HttpNode {
     /// Signs in at `path`, and then replays the authenticator in each wrapping. Returns the session cookie.
     async fn negotiate(&self, browser: &mut Browser, path: &str) -> Result<String> {
         self.browse(browser, get(path)).await?.expect(401)?.form(SIGN_IN)?;
-        let (ticket, authenticator) = (ticket(&format!("{USER}@{REALM}")), self.probe().unique());
+        let (ticket, authenticator) = (ticket(&format!("{USER}@{REALM}")), self.probe().unique_string());
         let token = |wrapping: TokenFraming| wrapping.token(&ticket, authenticator.as_bytes());
-        self.browse(browser, with_token(path, &token(self.one_of(&TokenFraming::ALL)))).await?.expect(200)?;
+        self.browse(browser, with_token(path, &token(self.choose(&TokenFraming::ALL)))).await?.expect(200)?;
         let session = browser.session(&self.probe()).context("a valid Kerberos ticket opens no session")?;
         ensure!(session.user == USER && session.amr == ["wia"], "a Kerberos session has the wrong user or method");
         self.await_agreement().await;
@@ -51,21 +51,23 @@ impl HttpNode {
         for (wrapping, node) in TokenFraming::ALL.into_iter().zip(nodes.iter().cycle()) {
             node.expect_form(&token(wrapping), "a replayed Kerberos token").await?;
         }
-        Ok(browser.cookie(SESSION).unwrap_or_default().to_owned())
+        Ok(browser.cookie(SESSION_COOKIE).unwrap_or_default().to_owned())
     }
 }
 
 impl ScriptRunner {
     pub async fn sign_in_with_kerberos(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let set_keytabs =
-            |is_on| (0..node.gateway.nodes()).for_each(|index| node.gateway.outside(index).set_keytab(is_on));
+        let set_keytabs = |is_on| {
+            (0..node.gateway.node_count()).for_each(|index| node.gateway.external_services(index).set_keytab(is_on))
+        };
         set_keytabs(true);
         // API tokens are available exactly when no member runs an older version.
         let outcome = match self.has_api_tokens() {
             true => self.use_tickets(&node).await,
             false => {
-                node.expect_form(&node.token_of(&format!("{USER}@{REALM}")), "a ticket beside an older node").await
+                node.expect_form(&node.negotiate_token(&format!("{USER}@{REALM}")), "a ticket beside an older node")
+                    .await
             }
         };
         set_keytabs(false);
@@ -76,8 +78,8 @@ impl ScriptRunner {
         for (token, what) in [
             (b"NTLMSSP\0\x01\0\0\0".to_vec(), "an NTLM message"),
             (TokenFraming::Spnego.token(b"forged", b"forged"), "a forged ticket"),
-            (node.token_of(&format!("{USER}@OTHER.EXAMPLE")), "a ticket of another realm"),
-            (node.token_of(&format!("{}@{REALM}", self.name())), "a ticket with a local user's name"),
+            (node.negotiate_token(&format!("{USER}@OTHER.EXAMPLE")), "a ticket of another realm"),
+            (node.negotiate_token(&format!("{}@{REALM}", self.name())), "a ticket with a local user's name"),
         ] {
             node.expect_form(&token, what).await?;
         }
@@ -85,8 +87,8 @@ impl ScriptRunner {
         let mut browser = Browser::default();
         let cookie = node.negotiate(&mut browser, SIGN_IN).await?;
         let (number, request) = (self.track_kerberos_session(&cookie)?, self.add_portal().await?);
-        ensure!(self.probe().authorizes(&request, &cookie), "a Kerberos session does not open an app");
-        let is_fresh = self.probe().authorizes(&request.with("max_age", "3600"), &cookie)
+        ensure!(self.probe().issues_code_for_cookie(&request, &cookie), "a Kerberos session does not open an app");
+        let is_fresh = self.probe().issues_code_for_cookie(&request.with("max_age", "3600"), &cookie)
             || !node.browse(&mut browser, get("/ui/upstream/partner/tie")).await?.leads_to(SIGN_IN);
         ensure!(!is_fresh, "a Kerberos session counts as a fresh sign-in");
 
@@ -98,10 +100,10 @@ impl ScriptRunner {
 
         let cookie = node.negotiate(&mut browser, SIGN_IN_PATH).await?;
         let number = self.track_kerberos_session(&cookie)?;
-        self.ask(SetDisabled { name: USER.into(), disabled: true }).await?;
+        self.request(SetDisabled { name: USER.into(), disabled: true }).await?;
         self.end_everywhere(node, number, "the user was disabled").await?;
-        node.expect_form(&node.token_of(&format!("{USER}@{REALM}")), "a disabled user's ticket").await?;
-        self.ask(SetDisabled { name: USER.into(), disabled: false }).await.map(drop)
+        node.expect_form(&node.negotiate_token(&format!("{USER}@{REALM}")), "a disabled user's ticket").await?;
+        self.request(SetDisabled { name: USER.into(), disabled: false }).await.map(drop)
     }
 
     fn track_kerberos_session(&mut self, cookie: &str) -> Result<usize> {
@@ -110,7 +112,7 @@ impl ScriptRunner {
     }
 
     async fn end_everywhere(&mut self, node: &HttpNode, number: usize, why: &'static str) -> Result<()> {
-        self.ledger.end(Dependency::Credential(number), why);
+        self.ledger.revoke_dependents(Dependency::Credential(number), why);
         node.await_agreement().await;
         node.running_nodes().try_for_each(|node| self.ledger.present_just_ended(&node.probe()))
     }

@@ -1,13 +1,13 @@
 //! A script for an app migrated from Keycloak, which must receive its realm's issuer if and only if the realm's URLs
 //! are enabled.
 
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::state::Capability;
 use symbolon_core::testkit::ISSUER;
 
 use super::roles::OWN_PASSWORD;
 use super::*;
-use crate::scripts::keys::claims_of;
+use crate::scripts::keys::unverified_claims;
 
 const SECRET: &str = "the-secret-of-an-app-from-keycloak";
 const VERIFIER: &str = "the-verifier-of-an-app-from-keycloak-0123456789";
@@ -33,7 +33,7 @@ impl KeycloakApp {
             "client_id={}&response_type=code&scope=openid&redirect_uri={REDIRECT_URI}&code_challenge_method=S256&\
              code_challenge={}",
             self.id,
-            challenge(VERIFIER)
+            pkce_challenge(VERIFIER)
         );
         let page = first.browse(&mut self.browser, get(&format!("{PROTOCOL}/auth?{query}"))).await?.expect(303)?;
         let next = page.header("location").strip_prefix(ISSUER).context("the browser leaves the cluster")?;
@@ -53,16 +53,20 @@ impl KeycloakApp {
     }
 
     async fn refresh(&self, node: &HttpNode, path: &str, tokens: &Value) -> Result<Page> {
-        let token = text_in(tokens, "refresh_token")?;
+        let token = string_field(tokens, "refresh_token")?;
         self.post(node, path, &[("grant_type", "refresh_token"), ("refresh_token", &token)]).await
     }
 
     /// Requires this issuer in the tokens of a response, and in the introspection of its access token.
     async fn expect_issuer(&self, node: &HttpNode, tokens: &Value, issuer: &str) -> Result<()> {
         for name in ["id_token", "access_token"] {
-            ensure!(claims_of(&text_in(tokens, name)?)["iss"] == issuer, "the {name} has the wrong issuer");
+            ensure!(
+                unverified_claims(&string_field(tokens, name)?)["iss"] == issuer,
+                "the {name} has the wrong issuer"
+            );
         }
-        let found = self.post(node, "/introspect", &[("token", &text_in(tokens, "access_token")?)]).await?.json()?;
+        let found =
+            self.post(node, "/introspect", &[("token", &string_field(tokens, "access_token")?)]).await?.json()?;
         ensure!(found["active"] == true && found["iss"] == issuer, "introspection reports the wrong issuer");
         Ok(())
     }
@@ -73,11 +77,11 @@ impl ScriptRunner {
     pub async fn use_keycloak_urls(&mut self) -> Result<()> {
         let node = &self.http()?.clone();
         node.rejoin().await;
-        let views = || (0..node.gateway.nodes()).map(|index| node.gateway.view(index));
+        let views = || (0..node.gateway.node_count()).map(|index| node.gateway.view(index));
         if !views().all(|view| view.is_some_and(|view| view.supports(Capability::KEYCLOAK))) {
             return Ok(());
         }
-        let peer = &HttpNode { index: (node.index + 1) % node.gateway.nodes(), ..node.clone() };
+        let peer = &HttpNode { index: (node.index + 1) % node.gateway.node_count(), ..node.clone() };
         let id = node.unique_name("shop");
         node.add_own_user(&id, &[]).await?;
         let profile = json!({
@@ -88,7 +92,7 @@ impl ScriptRunner {
             "keycloak_realm": "acme",
         });
         node.admin_api(Method::POST, "clients", &profile).await?.json()?;
-        let (base, realms) = (node.one_of(&[ISSUER, "https://sso.example/auth"]), ["acme"]);
+        let (base, realms) = (node.choose(&[ISSUER, "https://sso.example/auth"]), ["acme"]);
         let settings = json!({ "values": { "realms": realms, "base_url": base } });
         node.fresh_admin_api(Method::PUT, "settings/keycloak", &settings).await?.json()?;
         let mut shop = KeycloakApp { browser: node.sign_in_as(Browser::default(), &id, OWN_PASSWORD).await?, id };

@@ -18,7 +18,7 @@ use super::*;
 use crate::client::LdapConnection;
 
 /// The wrong passwords that a node allows for one user.
-const GUESSES: usize = 10;
+const MAX_GUESSES: usize = 10;
 
 /// A temporary LDAP app that allows two of three users.
 struct LdapFixture {
@@ -41,7 +41,7 @@ pub(crate) fn user_dn(app: &str, user: &str) -> String {
     format!("uid={user},ou=people,dc={app},dc=symbolon")
 }
 
-pub(crate) fn bind(dn: String, password: &str) -> LdapMsg {
+pub(crate) fn bind_request(dn: String, password: &str) -> LdapMsg {
     let request = LdapBindRequest { version: 3, dn, cred: LdapBindCred::Simple(password.to_owned()) };
     LdapMsg { msgid: 1, op: LdapOp::BindRequest(request), ctrl: Vec::new() }
 }
@@ -83,13 +83,13 @@ impl LdapFixture {
     }
 
     /// Tries a bind that must fail. It is not repeated, because each attempt may count as a guess.
-    async fn accepts(&self, on: &LdapConnection, user: &str, password: &str) -> Result<bool> {
-        Ok(send_once(on, bind(user_dn(&self.id, user), password)).await?.0 == LdapResultCode::Success)
+    async fn accepts_bind(&self, on: &LdapConnection, user: &str, password: &str) -> Result<bool> {
+        Ok(send_once(on, bind_request(user_dn(&self.id, user), password)).await?.0 == LdapResultCode::Success)
     }
 
     async fn connect_and_bind(&self, node: usize, dn: String, password: &str) -> Result<LdapConnection> {
         let connection = self.connect(node);
-        let (code, ..) = self.send(&connection, bind(dn, password)).await?;
+        let (code, ..) = self.send(&connection, bind_request(dn, password)).await?;
         ensure!(code == LdapResultCode::Success, "a valid LDAP bind is rejected");
         Ok(connection)
     }
@@ -102,7 +102,7 @@ impl LdapFixture {
         self.connect_and_bind(node, format!("cn=service,dc={},dc=symbolon", self.id), &self.secret).await
     }
 
-    fn search(&self, ctrl: Vec<LdapControl>) -> LdapMsg {
+    fn search_request(&self, ctrl: Vec<LdapControl>) -> LdapMsg {
         let request = LdapSearchRequest {
             base: format!("dc={},dc=symbolon", self.id),
             scope: LdapSearchScope::Subtree,
@@ -117,34 +117,43 @@ impl LdapFixture {
     }
 
     /// The DNs of the users that a connection can list; `None` if the search is refused.
-    async fn users(&self, on: &LdapConnection) -> Result<Option<Vec<String>>> {
-        let (code, dns, _) = self.send(on, self.search(Vec::new())).await?;
+    async fn list_user_dns(&self, on: &LdapConnection) -> Result<Option<Vec<String>>> {
+        let (code, dns, _) = self.send(on, self.search_request(Vec::new())).await?;
         Ok((code == LdapResultCode::Success).then_some(dns))
     }
 
-    fn dns(&self, users: &[&String]) -> Option<Vec<String>> {
+    fn user_dns(&self, users: &[&String]) -> Option<Vec<String>> {
         Some(users.iter().map(|user| user_dn(&self.id, user)).collect())
     }
 
     async fn check_reading(&self) -> Result<()> {
-        let (here, both) = (self.node.index, self.dns(&[&self.colleague, &self.member]));
+        let (here, both) = (self.node.index, self.user_dns(&[&self.colleague, &self.member]));
         let service = self.as_service(here).await?;
-        ensure!(self.users(&service).await? == both, "an LDAP app does not list exactly the users that it admits");
-        let page = |cookie| self.search(vec![LdapControl::SimplePagedResults { size: 1, cookie }]);
+        ensure!(
+            self.list_user_dns(&service).await? == both,
+            "an LDAP app does not list exactly the users that it admits"
+        );
+        let page = |cookie| self.search_request(vec![LdapControl::SimplePagedResults { size: 1, cookie }]);
         let (_, first, cookie) = self.send(&service, page(Vec::new())).await?;
-        let elsewhere = self.as_service((here + 1) % self.node.gateway.nodes()).await?;
+        let elsewhere = self.as_service((here + 1) % self.node.gateway.node_count()).await?;
         let (_, second, _) = self.send(&elsewhere, page(cookie)).await?;
         ensure!(Some([first, second].concat()) == both, "a paged listing cannot continue on another node");
 
         for password in ["", "a guess", &self.secret] {
-            let is_bound = self.accepts(&service, &self.member, password).await?;
+            let is_bound = self.accepts_bind(&service, &self.member, password).await?;
             ensure!(!is_bound, "an LDAP bind succeeds with an incorrect password");
-            ensure!(self.users(&service).await?.is_none(), "a connection keeps its identity after a failed bind");
+            ensure!(
+                self.list_user_dns(&service).await?.is_none(),
+                "a connection keeps its identity after a failed bind"
+            );
         }
-        let is_bound = self.accepts(&service, &self.outsider, OWN_PASSWORD).await?;
+        let is_bound = self.accepts_bind(&service, &self.outsider, OWN_PASSWORD).await?;
         ensure!(!is_bound, "an LDAP bind bypasses the app's access rule");
         let own = self.as_user(here, &self.member, OWN_PASSWORD).await?;
-        ensure!(self.users(&own).await? == self.dns(&[&self.member]), "a user does not read exactly their own entry");
+        ensure!(
+            self.list_user_dns(&own).await? == self.user_dns(&[&self.member]),
+            "a user does not read exactly their own entry"
+        );
         Ok(())
     }
 }
@@ -158,7 +167,7 @@ impl ScriptRunner {
         }
         let [id, member, colleague, outsider] =
             ["postbox", "member", "colleague", "outsider"].map(|prefix| node.unique_name(prefix));
-        self.ask(EditGroup { name: id.clone(), fields: json!({}) }).await?;
+        self.request(EditGroup { name: id.clone(), fields: json!({}) }).await?;
         node.add_own_user(&member, &[&id]).await?;
         node.add_own_user(&colleague, &[&id]).await?;
         node.add_own_user(&outsider, &[]).await?;
@@ -172,13 +181,13 @@ impl ScriptRunner {
         self.guess_over_ldap(&site).await?;
 
         site.node.add_own_authenticator(&site.member).await?;
-        let is_bound = site.accepts(&site.connect(site.node.index), &site.member, OWN_PASSWORD).await?;
+        let is_bound = site.accepts_bind(&site.connect(site.node.index), &site.member, OWN_PASSWORD).await?;
         ensure!(!is_bound, "an LDAP bind bypasses the second factor");
 
         let service = site.as_service(site.node.index).await?;
-        self.ask(DeleteClient { id: site.id.clone() }).await?;
-        ensure!(site.users(&service).await?.is_none(), "the bind account of a deleted app still searches");
-        self.ask(DeleteGroup { name: site.id.clone() }).await?;
+        self.request(DeleteClient { id: site.id.clone() }).await?;
+        ensure!(site.list_user_dns(&service).await?.is_none(), "the bind account of a deleted app still searches");
+        self.request(DeleteGroup { name: site.id.clone() }).await?;
         self.track_ldap_password(&site.node.unique_name("contacts")).await
     }
 
@@ -186,22 +195,24 @@ impl ScriptRunner {
     async fn create_ldap_app(&self, id: &str, rule: Value) -> Result<String> {
         let client = new_client(&json!({ "client_name": id, "ldap": true }))?;
         let created = self
-            .ask(CreateClientWithOptions(client, ClientOptions { id: Some(id.to_owned()), rule, secret: None }))
+            .request(CreateClientWithOptions(client, ClientOptions { id: Some(id.to_owned()), rule, secret: None }))
             .await?;
         Ok(created.secret.context("an LDAP app has no secret")?.to_string())
     }
 
     async fn sign_in_for_app_password(&self, site: &LdapFixture, user: &str) -> Result<String> {
-        let passed = self.ask(LogIn { username: user.to_owned(), password: OWN_PASSWORD.to_owned().into() }).await?;
+        let passed =
+            self.request(LogIn { username: user.to_owned(), password: OWN_PASSWORD.to_owned().into() }).await?;
         let session = passed.signed_in().context("a second factor is required, but the user has none")?.session;
-        let name = format!("phone-{}", self.probe().unique());
-        let created = self.ask(CreateAppPassword { session, client: site.id.clone(), name, lifetime: None }).await?;
+        let name = format!("phone-{}", self.probe().unique_string());
+        let created =
+            self.request(CreateAppPassword { session, client: site.id.clone(), name, lifetime: None }).await?;
         Ok(created.password.to_string())
     }
 
     /// Each ending closes the user's open connections on every node, and refuses their app password.
     async fn end_ldap_access(&self, site: &LdapFixture, ending: RevocationCause) -> Result<()> {
-        let (user, nodes) = (&site.member, 0..site.node.gateway.nodes());
+        let (user, nodes) = (&site.member, 0..site.node.gateway.node_count());
         let app_password = self.sign_in_for_app_password(site, user).await?;
         site.node.await_agreement().await;
         let mut open = Vec::new();
@@ -211,25 +222,28 @@ impl ScriptRunner {
             }
         }
         let set = async |is_set: bool| match ending {
-            RevocationCause::SignOut => self.ask(EndSessions { user: user.clone() }).await,
-            RevocationCause::Disabling => self.ask(SetDisabled { name: user.clone(), disabled: is_set }).await,
+            RevocationCause::SignOut => self.request(EndSessions { user: user.clone() }).await,
+            RevocationCause::Disabling => self.request(SetDisabled { name: user.clone(), disabled: is_set }).await,
             RevocationCause::Denial => {
                 let (user, client) = (user.clone(), site.id.clone());
-                self.ask(SetDenial { user, client, denied: is_set, by: "operator".into() }).await
+                self.request(SetDenial { user, client, denied: is_set, by: "operator".into() }).await
             }
         };
         set(true).await?;
         site.node.await_agreement().await;
         for connection in &open {
-            ensure!(site.users(connection).await?.is_none(), "an open LDAP connection keeps its access");
+            ensure!(site.list_user_dns(connection).await?.is_none(), "an open LDAP connection keeps its access");
         }
         for node in nodes {
             let connection = site.connect(node);
-            ensure!(!site.accepts(&connection, user, &app_password).await?, "a revoked app password still binds");
+            ensure!(
+                !site.accepts_bind(&connection, user, &app_password).await?,
+                "a revoked app password still binds"
+            );
             if ending != RevocationCause::SignOut {
-                ensure!(!site.accepts(&connection, user, OWN_PASSWORD).await?, "a blocked user still binds");
-                let listed = site.users(&site.as_service(node).await?).await?;
-                ensure!(listed == site.dns(&[&site.colleague]), "an LDAP app still lists a blocked user");
+                ensure!(!site.accepts_bind(&connection, user, OWN_PASSWORD).await?, "a blocked user still binds");
+                let listed = site.list_user_dns(&site.as_service(node).await?).await?;
+                ensure!(listed == site.user_dns(&[&site.colleague]), "an LDAP app still lists a blocked user");
             }
         }
         if ending == RevocationCause::SignOut { Ok(()) } else { set(false).await }
@@ -240,11 +254,11 @@ impl ScriptRunner {
         let (here, user) = (site.node.index, &site.colleague);
         site.node.await_agreement().await;
         let connection = site.connect(here);
-        for _ in 0..GUESSES {
-            let is_bound = site.accepts(&connection, &user.to_uppercase(), "a guess").await?;
+        for _ in 0..MAX_GUESSES {
+            let is_bound = site.accepts_bind(&connection, &user.to_uppercase(), "a guess").await?;
             ensure!(!is_bound, "an LDAP bind succeeds with an incorrect password");
         }
-        let is_bound = site.accepts(&connection, user, OWN_PASSWORD).await?;
+        let is_bound = site.accepts_bind(&connection, user, OWN_PASSWORD).await?;
         ensure!(!is_bound, "a password is still checked after ten failed LDAP binds");
         let app_password = self.sign_in_for_app_password(site, user).await.context("after failed LDAP binds")?;
         site.as_user(here, user, &app_password).await.map(drop).context("an app password after failed LDAP binds")
@@ -256,8 +270,8 @@ impl ScriptRunner {
         let (who, password) = (self.who, self.account().password.clone());
         let dn = Dn::parse(&user_dn(app, &self.name())).context("a DN is invalid")?;
         let credential = Credential::new(format!("{who}'s password over LDAP"), move |probe, ledger| {
-            let bound = probe.ask(Bind { dn: dn.clone(), password: password.clone().into() });
-            let bound = bound.and_then(|unconfirmed| probe.ask(ConfirmBind(unconfirmed)));
+            let bound = probe.evaluate(Bind { dn: dn.clone(), password: password.clone().into() });
+            let bound = bound.and_then(|unconfirmed| probe.evaluate(ConfirmBind(unconfirmed)));
             let has_factor = ledger.users.get(&who).is_some_and(|account| account.authenticator.is_some());
             if !has_factor && !ledger.requires_two_factors && !matches!(bound, Err(BindFault::Unavailable)) {
                 return Ok(bound.is_ok());
@@ -268,7 +282,7 @@ impl ScriptRunner {
         self.track(
             credential
                 .ends_with([Dependency::Password(who), Dependency::Account(who)])
-                .needs(Precondition::Enabled(who)),
+                .requires(Precondition::Enabled(who)),
         )
         .map(drop)
     }

@@ -7,20 +7,20 @@ use super::*;
 use crate::client::Message;
 
 /// The mails that a user gets in a row for a forgotten password.
-const REMINDERS: usize = 3;
+const RESET_MAIL_BURST: usize = 3;
 /// The node sends a mail within this time after its response.
 pub(super) const DELIVERY_MS: u64 = 50;
-pub(super) const FORGOT: &str = "/ui/forgot-password";
+pub(super) const FORGOT_PASSWORD_PATH: &str = "/ui/forgot-password";
 
 /// The value of the password link in a page or a mail. The link must lead to the issuer.
-pub(super) fn link_in(text: &str) -> Option<String> {
+pub(super) fn extract_link_token(text: &str) -> Option<String> {
     let (_, rest) = text.split_once(&format!("{ISSUER}/ui/link/"))?;
     Some(rest.chars().take_while(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect())
 }
 
 impl HttpNode {
     pub(super) fn take_mails(&self) -> Vec<Arc<Message>> {
-        self.gateway.outside(self.index).take_mails()
+        self.gateway.external_services(self.index).take_mails()
     }
 
     /// The links in the mails that arrive now, all of which must go to this user's address.
@@ -33,7 +33,7 @@ impl HttpNode {
                 mail.to
             );
             ensure!(!mail.html.contains("<evil"), "an email contains unescaped input");
-            link_in(&mail.text).context("an email has no link to the issuer")
+            extract_link_token(&mail.text).context("an email has no link to the issuer")
         };
         self.take_mails().iter().map(link).collect()
     }
@@ -57,21 +57,24 @@ impl HttpNode {
             let api = format!("/api/admin/users/{user}/reset");
             [format!("/ui/people/{user}/link"), format!("{api}?mail=false"), api]
         };
-        for path in paths(self.one_of(&[USER, HELP_DESK])) {
+        for path in paths(self.choose(&[USER, HELP_DESK])) {
             let page = self.browse(&mut browser, post_form(&path, &[])).await?;
             ensure!(!page.is_success(), "{} for the help desk", page.summary());
         }
-        let page = self.browse(&mut browser, post_form(&paths(user)[self.below(3)], &[])).await?;
+        let page = self.browse(&mut browser, post_form(&paths(user)[self.random_below(3)], &[])).await?;
         ensure!(page.is_success(), "a valid request is rejected: {}", page.summary());
-        ensure!(link_in(&page.text).is_none(), "the help desk was shown a link that should only be emailed");
+        ensure!(
+            extract_link_token(&page.text).is_none(),
+            "the help desk was shown a link that should only be emailed"
+        );
         let links = self.links_mailed_to(user).await?;
         ensure!(links.len() == 1, "a help desk request sent {} emails, expected 1", links.len());
         self.use_once(user, &links[0]).await
     }
 
-    async fn forget_password(&self, user: &str) -> Result<()> {
+    async fn use_forgot_password(&self, user: &str) -> Result<()> {
         let ask = async |typed: &str| {
-            let mut request = post_form(FORGOT, &[("username", typed)]);
+            let mut request = post_form(FORGOT_PASSWORD_PATH, &[("username", typed)]);
             request.headers.push(("x-forwarded-host", "evil.example".into()));
             let page = self.browse(&mut Browser::default(), request).await?.expect(200)?;
             anyhow::Ok(page.text.replace(typed, ""))
@@ -82,14 +85,14 @@ impl HttpNode {
             self.links_mailed_to(user).await?.is_empty(),
             "a link is emailed to a user for whom none was requested"
         );
-        for _ in 0..=REMINDERS {
+        for _ in 0..=RESET_MAIL_BURST {
             let spellings = [user.to_owned(), user.to_uppercase(), format!("{user}@example.org")];
-            let page = ask(&spellings[self.below(spellings.len())]).await?;
+            let page = ask(&spellings[self.random_below(spellings.len())]).await?;
             ensure!(page == for_unknown, "the forgot-password page reveals that a user exists");
         }
         let links = self.links_mailed_to(user).await?;
-        ensure!(links.len() == REMINDERS, "four password reset requests resulted in {} emails", links.len());
-        self.use_once(user, &links[self.below(REMINDERS)]).await
+        ensure!(links.len() == RESET_MAIL_BURST, "four password reset requests resulted in {} emails", links.len());
+        self.use_once(user, &links[self.random_below(RESET_MAIL_BURST)]).await
     }
 }
 
@@ -99,6 +102,6 @@ impl ScriptRunner {
         let user = node.unique_name("reader");
         node.add_own_user(&user, &[]).await?;
         node.take_mails();
-        if node.once_in(2) { node.ask_help_desk(&user).await } else { node.forget_password(&user).await }
+        if node.one_in(2) { node.ask_help_desk(&user).await } else { node.use_forgot_password(&user).await }
     }
 }

@@ -52,7 +52,7 @@ pub use self::routes::check_route_table;
 use super::*;
 use crate::client::http::HttpRequest;
 use crate::client::{Gateway, PeerLinks};
-use crate::environment::crypto::{SeededRandom, crypto};
+use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 
 /// The pause before a request is repeated after a 503, and the most repetitions. A node returns 503 for names that it
@@ -107,35 +107,35 @@ impl HttpNode {
         browsers.borrow_mut().errands += 1;
         // The script's own probes count their seeds up from 1, and unique values must differ from theirs.
         let seed = u64::MAX - browsers.borrow().errands;
-        let errand = ScriptState {
-            chance: Cell::new(KeyedRng::of(variant, 1)),
-            crypto: crypto(Arc::new(SeededRandom::new(seed))),
+        let script = ScriptState {
+            chance: Cell::new(KeyedRng::new(variant, 1)),
+            crypto: fake_crypto(Arc::new(SeededRandom::new(seed))),
             at_peer: RefCell::default(),
             beside: RefCell::default(),
             violation: RefCell::default(),
         };
-        HttpNode { gateway, index, browsers, errand: Rc::new(errand) }
+        HttpNode { gateway, index, browsers, errand: Rc::new(script) }
     }
 
-    /// Sends the HTTP requests that correspond to a question. A question without any goes to the node's driver.
-    pub(super) async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
-        match self.send_question(&question).await? {
+    /// Sends the HTTP requests that correspond to a core request. One without an HTTP form goes to the node's driver.
+    pub(super) async fn request<Q: Question>(&self, request: Q) -> Result<Q::Answer> {
+        match self.send_as_http(&request).await? {
             Some(answer) => Ok(downcast_answer::<Q>(answer)),
-            None => self.gateway.ask_driver(self.index, question).await,
+            None => self.gateway.call_driver(self.index, request).await,
         }
     }
 
-    pub(super) fn spawn_request(&self, question: impl Question) {
+    pub(super) fn spawn_request(&self, request: impl Question) {
         let node = self.clone();
-        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.request(question).await) }));
+        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.request(request).await) }));
     }
 
-    pub(super) fn spawn_at_peer(&self, question: impl Question) {
+    pub(super) fn spawn_at_peer(&self, request: impl Question) {
         if self.gateway.links() == PeerLinks::Open {
             self.gateway.set_links(PeerLinks::Delayed);
         }
-        let peer = HttpNode { index: (self.index + 1) % self.gateway.nodes(), ..self.clone() };
-        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.request(question).await) }));
+        let peer = HttpNode { index: (self.index + 1) % self.gateway.node_count(), ..self.clone() };
+        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.request(request).await) }));
     }
 
     async fn send_to_peer(&self) {
@@ -159,14 +159,14 @@ impl HttpNode {
     }
 
     /// Returns the first rule violation by a response as an error, if there was one.
-    pub(super) fn verdict(&self) -> Result<()> {
+    pub(super) fn check_violations(&self) -> Result<()> {
         self.errand.at_peer.take();
         self.errand.beside.take();
         self.errand.violation.take().map_or(Ok(()), |violation| bail!(violation))
     }
 
     /// Records a failure, so that the script cannot mistake it for an expected refusal.
-    fn record<T>(&self, outcome: Result<T>) -> Result<T> {
+    fn record_failure<T>(&self, outcome: Result<T>) -> Result<T> {
         if let Err(error) = &outcome
             && !error.is::<Unavailable>()
         {
@@ -185,7 +185,7 @@ impl HttpNode {
         self.send_to_peer().await;
         let retries = if self.gateway.links() == PeerLinks::Cut { 0 } else { RETRIES };
         for _ in 0..=retries {
-            let page = self.record(self.exchange(&request()).await)?;
+            let page = self.record_failure(self.exchange(&request()).await)?;
             if page.status != 503 {
                 return Ok(page);
             }
@@ -215,17 +215,17 @@ impl HttpNode {
         format!("{prefix}{}", self.browsers.borrow().errands)
     }
 
-    fn below(&self, end: usize) -> usize {
+    fn random_below(&self, end: usize) -> usize {
         self.errand.chance.set(self.errand.chance.get().at(1));
         self.errand.chance.get().below(end as u64) as usize
     }
 
-    fn once_in(&self, times: usize) -> bool {
-        self.below(times) == 0
+    fn one_in(&self, times: usize) -> bool {
+        self.random_below(times) == 0
     }
 
-    fn one_of<T: Copy>(&self, all: &[T]) -> T {
-        all[self.below(all.len())]
+    fn choose<T: Copy>(&self, all: &[T]) -> T {
+        all[self.random_below(all.len())]
     }
 }
 
@@ -260,11 +260,11 @@ pub(crate) fn with_json(method: Method, path: &str, body: &Value) -> HttpRequest
     HttpRequest { method, body, ..get(path) }
 }
 
-pub(crate) fn text_in(object: &Value, field: &str) -> Result<String> {
+pub(crate) fn string_field(object: &Value, field: &str) -> Result<String> {
     Ok(object[field].as_str().with_context(|| format!("the response has no {field}"))?.to_owned())
 }
 
 /// A session ID as it appears in URLs and forms.
-fn hex(sid: [u8; 16]) -> String {
+fn session_id_hex(sid: [u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(sid))
 }

@@ -19,8 +19,8 @@ impl HttpNode {
     }
 
     async fn rename(&self, page: &str, route: &str, name: &str) -> Result<bool> {
-        match self.once_in(2) {
-            true => Ok(self.fill_in(page, &[("name", name)]).await?.confirms_change()),
+        match self.one_in(2) {
+            true => Ok(self.submit_console_form(page, &[("name", name)]).await?.confirms_change()),
             false => Ok(self.admin_api(Method::PUT, route, &json!({ "name": name })).await?.is_success()),
         }
     }

@@ -5,10 +5,10 @@ use symbolon_core::login::OpenSession;
 use symbolon_core::oauth::{AnswerDevice, Authorization, Authorize, GrantConsent, RevokeConsent, TokenReply};
 use zeroize::Zeroizing;
 
-use super::browser::SESSION;
-use super::sign_in::{AnswerOf, SIGN_IN};
+use super::browser::SESSION_COOKIE;
+use super::sign_in::{ResponseOf, SIGN_IN};
 use super::*;
-use crate::scripts::keys::{claims_of, tamper};
+use crate::scripts::keys::{tamper, unverified_claims};
 use crate::scripts::request::Request;
 
 pub(super) const CONSENT: &str = "/ui/consent";
@@ -23,9 +23,9 @@ impl HttpNode {
     pub(in crate::scripts) async fn post_as_app(&self, path: &str, request: &Request) -> Result<Page> {
         let probe = self.probe();
         let call = || {
-            let mut call = post_encoded(path, request.body(&probe.unique()));
+            let mut call = post_encoded(path, request.body(&probe.unique_string()));
             call.authorization = request.authorization.clone();
-            call.headers.extend(request.signed_proof(&probe.unique()).map(|proof| ("dpop", proof)));
+            call.headers.extend(request.signed_proof(&probe.unique_string()).map(|proof| ("dpop", proof)));
             call
         };
         let page = self.send_with(call).await?;
@@ -38,19 +38,19 @@ impl HttpNode {
         Ok(page)
     }
 
-    pub(in crate::scripts) async fn tokens(&self, request: &Request) -> Result<TokenReply> {
+    pub(in crate::scripts) async fn request_tokens(&self, request: &Request) -> Result<TokenReply> {
         let reply = self.post_as_app("/token", request).await?.json()?;
         let token_type = if request.proof.is_some() { "DPoP" } else { "Bearer" };
         ensure!(reply["token_type"] == token_type, "the token type is {}, not {token_type}", reply["token_type"]);
         Ok(TokenReply {
-            access_token: text_in(&reply, "access_token")?,
+            access_token: string_field(&reply, "access_token")?,
             issued_token_type: None,
             token_type,
             expires_in: reply["expires_in"].as_u64().context("the response has no expires_in")?,
-            scope: text_in(&reply, "scope").ok(),
-            id_token: text_in(&reply, "id_token").ok(),
-            session_state: text_in(&reply, "session_state").ok(),
-            refresh_token: text_in(&reply, "refresh_token").ok(),
+            scope: string_field(&reply, "scope").ok(),
+            id_token: string_field(&reply, "id_token").ok(),
+            session_state: string_field(&reply, "session_state").ok(),
+            refresh_token: string_field(&reply, "refresh_token").ok(),
             refresh_expires_in: reply["refresh_expires_in"].as_u64(),
             authorization_details: reply["authorization_details"].as_array().cloned().unwrap_or_default(),
         })
@@ -66,8 +66,8 @@ impl HttpNode {
     fn browser_with(&self, cookie: Option<&str>) -> Browser {
         let Some(cookie) = cookie else { return Browser::default() };
         let known =
-            self.browsers.borrow().signed_in.values().find(|one| one.cookie(SESSION) == Some(cookie)).cloned();
-        known.unwrap_or_else(|| Browser::default().with_cookie(SESSION, cookie))
+            self.browsers.borrow().signed_in.values().find(|one| one.cookie(SESSION_COOKIE) == Some(cookie)).cloned();
+        known.unwrap_or_else(|| Browser::default().with_cookie(SESSION_COOKIE, cookie))
     }
 
     /// Opens the authorization endpoint. The response must be of the kind that a probe of the core predicts.
@@ -77,10 +77,10 @@ impl HttpNode {
         cookie: Option<Zeroizing<String>>,
     ) -> Result<Authorization> {
         let mut browser = self.browser_with(cookie.as_deref().map(String::as_str));
-        let predicted = self.probe().ask(Authorize::new(query, cookie));
-        let page = if self.once_in(5) {
+        let predicted = self.probe().evaluate(Authorize::new(query, cookie));
+        let page = if self.one_in(5) {
             let page = self.browse(&mut browser, post_encoded("/authorize", query.into())).await?;
-            self.follow(&mut browser, &page).await?
+            self.follow_redirect(&mut browser, &page).await?
         } else {
             self.browse(&mut browser, get(&format!("/authorize?{query}"))).await?
         };
@@ -89,25 +89,30 @@ impl HttpNode {
                 Ok(Authorization::Back(page.header("location").into()))
             }
             Authorization::Consent(mut asking) if page.leads_to(CONSENT) => {
-                asking.request = self.follow(&mut browser, &page).await?.form(CONSENT)?.get("request").to_owned();
+                asking.request =
+                    self.follow_redirect(&mut browser, &page).await?.form(CONSENT)?.get("request").to_owned();
                 Ok(Authorization::Consent(asking))
             }
             Authorization::SignIn { .. } if page.leads_to(SIGN_IN) => Ok(predicted),
             Authorization::Broken { .. } if page.status == 400 => Ok(predicted),
             Authorization::Barred(_) if page.status == 403 => Ok(predicted),
-            _ => self.record(Err(anyhow::anyhow!("{}, which differs from the core's decision", page.summary()))),
+            _ => self
+                .record_failure(Err(anyhow::anyhow!("{}, which differs from the core's decision", page.summary()))),
         }
     }
 
-    pub(super) async fn consent(&self, GrantConsent { request, cookie }: &GrantConsent) -> AnswerOf<GrantConsent> {
+    pub(super) async fn grant_consent(
+        &self,
+        GrantConsent { request, cookie }: &GrantConsent,
+    ) -> ResponseOf<GrantConsent> {
         let form = post_form(CONSENT, &[("request", request), ("answer", "allow")]);
         let page = self.browse(&mut self.browser_with(Some(cookie)), form).await?;
-        let next = page.next().and_then(|address| Some(address.strip_prefix("/authorize?")?.to_owned()));
+        let next = page.next_url().and_then(|address| Some(address.strip_prefix("/authorize?")?.to_owned()));
         Ok(next.filter(|next| next != request))
     }
 
     pub(super) async fn answer_device(&self, question: &AnswerDevice) -> Result<bool> {
-        let (mut browser, action) = (self.browser_of(question.session.sid)?, "/ui/device/confirm");
+        let (mut browser, action) = (self.browser_for_session(question.session.sid)?, "/ui/device/confirm");
         let page = self.browse(&mut browser, get("/ui/device")).await?;
         let page = self.submit(&mut browser, &page, action, &[("user_code", &question.typed)]).await?;
         if page.status != 200 {
@@ -139,32 +144,33 @@ impl HttpNode {
         Ok(())
     }
 
-    pub(super) async fn manage_registration(&self, question: &ManageRegistration) -> AnswerOf<ManageRegistration> {
+    pub(super) async fn manage_registration(&self, question: &ManageRegistration) -> ResponseOf<ManageRegistration> {
         let (method, body) = match &question.wish {
             RegistrationAction::Read => (Method::GET, &Value::Null),
             RegistrationAction::Replace(document) => (Method::PUT, document),
             RegistrationAction::Delete => (Method::DELETE, &Value::Null),
         };
         let request = with_bearer(with_json(method, &format!("/register/{}", question.id), body), &question.token);
-        self.answer(question, async { Ok(self.send(request).await?.json().ok()) }).await
+        self.compare_and_extract(question, async { Ok(self.send(request).await?.json().ok()) }).await
     }
 
     /// Calls `/api/login` or `/api/refresh`, and returns the refresh token of the response.
     pub(in crate::scripts) async fn password_api(&self, path: &str, body: Value) -> Result<String> {
         let page = self.send(with_json(Method::POST, path, &body)).await?;
-        self.record(
+        self.record_failure(
             (page.header("set-cookie").is_empty())
                 .then_some(())
                 .context("the password API unexpectedly set a cookie"),
         )?;
-        text_in(&page.json()?, "refresh")
+        string_field(&page.json()?, "refresh")
     }
 
     /// Whether a node soon sends a logout token whose claims fit.
     pub(in crate::scripts) async fn sends_logout_token(&self, fits: impl Fn(&Value) -> bool) -> bool {
         for _ in 0..LOGOUT_MS / 20 {
-            let mut tokens = (0..self.gateway.nodes()).flat_map(|node| self.gateway.outside(node).logout_tokens());
-            if tokens.any(|token| fits(&claims_of(&token))) {
+            let mut tokens =
+                (0..self.gateway.node_count()).flat_map(|node| self.gateway.external_services(node).logout_tokens());
+            if tokens.any(|token| fits(&unverified_claims(&token))) {
                 return true;
             }
             self.gateway.sleep(20).await;
@@ -176,9 +182,9 @@ impl HttpNode {
     async fn present_session(&self, cookie: &str) -> Result<()> {
         let question = || OpenSession { cookie: cookie.to_owned().into() };
         let (before, path) =
-            (self.probe().ask(question()).is_ok(), self.one_of(&["/api/auth/session", "/ui/account"]));
-        let page = self.browse(&mut Browser::default().with_cookie(SESSION, cookie), get(path)).await?;
-        let is_settled = before == self.probe().ask(question()).is_ok();
+            (self.probe().evaluate(question()).is_ok(), self.choose(&["/api/auth/session", "/ui/account"]));
+        let page = self.browse(&mut Browser::default().with_cookie(SESSION_COOKIE, cookie), get(path)).await?;
+        let is_settled = before == self.probe().evaluate(question()).is_ok();
         ensure!(
             !is_settled || before == (page.status == 200),
             "{}, which differs from the core's decision",
@@ -191,16 +197,18 @@ impl HttpNode {
     /// Presents an access token at the userinfo and introspection endpoints, which must agree with the core.
     async fn present_token(&self, ledger: &Ledger, app: App, token: &str) -> Result<()> {
         let probe = self.probe();
-        if probe.introspect(ledger, App::Auditor, token) != probe.later(5).introspect(ledger, App::Auditor, token) {
+        if probe.introspect(ledger, App::Auditor, token)
+            != probe.advanced_by(5).introspect(ledger, App::Auditor, token)
+        {
             return Ok(());
         }
-        let request = Request { certificate: None, ..Request::userinfo(&probe, ledger, app, token) };
+        let request = Request { certificate: None, ..Request::for_userinfo(&probe, ledger, app, token) };
         let mut call = with_bearer(post_form("/userinfo", &[]), token);
-        if let Some(proof) = request.signed_proof(&probe.unique()) {
+        if let Some(proof) = request.signed_proof(&probe.unique_string()) {
             ensure!(!self.send(call.clone()).await?.is_success(), "userinfo accepts a DPoP token without a proof");
             (call.authorization, call.headers) = (Some(format!("DPoP {token}")), vec![("dpop", proof)]);
-        } else if self.once_in(2) {
-            call = if self.once_in(2) {
+        } else if self.one_in(2) {
+            call = if self.one_in(2) {
                 with_bearer(get("/userinfo"), token)
             } else {
                 post_form("/userinfo", &[("access_token", token)])
@@ -217,7 +225,7 @@ impl HttpNode {
             "userinfo did not return an authentication challenge"
         );
         self.send(get(&format!("/userinfo?access_token={token}"))).await?.expect(401)?;
-        let by = self.one_of(&[App::Auditor, App::Auditor, App::Stranger]);
+        let by = self.choose(&[App::Auditor, App::Auditor, App::Stranger]);
         let request = Request::from_app(&probe, ledger, by, "/introspect").with("token", token);
         let found = self.post_as_app("/introspect", &request).await?.json()?;
         let expected = probe.introspect(ledger, by, token).unwrap_or_else(|| json!({ "active": false }));
@@ -234,11 +242,11 @@ impl ScriptRunner {
             return Ok(());
         };
         if !sessions.is_empty() {
-            let cookie = &sessions[node.below(sessions.len())].cookie;
-            node.present_session(&if node.once_in(8) { tamper(cookie) } else { cookie.to_string() }).await?;
+            let cookie = &sessions[node.random_below(sessions.len())].cookie;
+            node.present_session(&if node.one_in(8) { tamper(cookie) } else { cookie.to_string() }).await?;
         }
         // The latest tokens are the most likely to be valid.
-        if let Some(grant) = grants.iter().rev().nth(node.below(2)) {
+        if let Some(grant) = grants.iter().rev().nth(node.random_below(2)) {
             node.present_token(&self.ledger, grant.terms.app, &grant.access.1).await?;
         }
         Ok(())

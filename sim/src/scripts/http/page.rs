@@ -1,12 +1,12 @@
-//! A response as a browser reads it: its status, the address to which it leads, and the forms in its HTML.
+//! Parses an HTTP response for the simulated browser: its status, its redirect target, and the forms in its HTML.
 
 use hyper::HeaderMap;
 
 use super::*;
-use crate::client::browser::between;
+use crate::client::browser::text_between;
 use crate::client::http::Reply;
 
-/// The most characters of a URL or a body that a failure message repeats.
+/// The maximum number of characters of a URL or a body that a failure message repeats.
 const EXCERPT_CHARS: usize = 100;
 
 pub(crate) struct Page {
@@ -18,7 +18,7 @@ pub(crate) struct Page {
 }
 
 /// The fields that a browser submits for a form.
-pub(crate) struct Fields(Vec<(String, String)>);
+pub(crate) struct HtmlForm(Vec<(String, String)>);
 
 impl Page {
     pub(crate) fn new(request: &HttpRequest, reply: Reply) -> Page {
@@ -28,7 +28,7 @@ impl Page {
 
     /// The request and its outcome, for failure messages.
     pub fn summary(&self) -> String {
-        let detail = match self.next() {
+        let detail = match self.next_url() {
             Some(address) => format!(" and redirects to {}", excerpt(&address)),
             None if self.status >= 400 && !self.is_html() => format!(" {}", excerpt(&self.text)),
             None => String::new(),
@@ -37,10 +37,12 @@ impl Page {
     }
 
     /// The status and the error message, without any secret from the URL.
-    pub fn outline(&self) -> String {
+    pub fn redacted_summary(&self) -> String {
         let body: Value = serde_json::from_str(&self.text).unwrap_or_default();
-        let message =
-            body["error_description"].as_str().or(body["message"].as_str()).or(between(&self.text, "<title>", "<"));
+        let message = body["error_description"]
+            .as_str()
+            .or(body["message"].as_str())
+            .or(text_between(&self.text, "<title>", "<"));
         format!("HTTP {} {}", self.status, excerpt(message.unwrap_or_default())).trim_end().to_owned()
     }
 
@@ -56,7 +58,7 @@ impl Page {
 
     /// The targets of the links in the page's main content.
     pub fn links(&self) -> impl Iterator<Item = String> {
-        let targets = between(&self.text, "<main", "</main>").unwrap_or_default().split(" href=\"").skip(1);
+        let targets = text_between(&self.text, "<main", "</main>").unwrap_or_default().split(" href=\"").skip(1);
         targets.filter_map(|rest| Some(unescape(rest.split('"').next()?).split('#').next()?.to_owned()))
     }
 
@@ -86,16 +88,16 @@ impl Page {
     }
 
     /// The address that the browser opens next, by a redirect or by a page that continues automatically.
-    pub fn next(&self) -> Option<String> {
+    pub fn next_url(&self) -> Option<String> {
         match self.header("location") {
-            "" => between(&self.text, "http-equiv=\"refresh\" content=\"0;url=", "\"").map(unescape),
+            "" => text_between(&self.text, "http-equiv=\"refresh\" content=\"0;url=", "\"").map(unescape),
             _ if self.status == 201 => None,
             address => Some(address.to_owned()),
         }
     }
 
     pub fn leads_to(&self, prefix: &str) -> bool {
-        self.next().is_some_and(|address| address.starts_with(prefix))
+        self.next_url().is_some_and(|address| address.starts_with(prefix))
     }
 
     /// Whether the response redirects to a page that confirms a change.
@@ -104,20 +106,20 @@ impl Page {
     }
 
     /// The text between two pieces of HTML.
-    pub fn between(&self, before: &str, after: &str) -> Result<String> {
-        let found = between(&self.text, before, after).map(unescape);
+    pub fn text_between(&self, before: &str, after: &str) -> Result<String> {
+        let found = text_between(&self.text, before, after).map(unescape);
         found.with_context(|| format!("{}, and the page lacks {before}", self.summary()))
     }
 
     /// The fields of the form with this action, as the page fills them in.
-    pub(crate) fn form(&self, action: &str) -> Result<Fields> {
-        let html = between(&self.text, &format!("method=\"post\" action=\"{action}\""), "</form>");
+    pub(crate) fn form(&self, action: &str) -> Result<HtmlForm> {
+        let html = text_between(&self.text, &format!("method=\"post\" action=\"{action}\""), "</form>");
         let html = html.with_context(|| format!("{}, and the page has no form for {action}", self.summary()))?;
-        Ok(Fields(html.match_indices('<').filter_map(|(at, _)| field(&html[at + 1..])).collect()))
+        Ok(HtmlForm(html.match_indices('<').filter_map(|(at, _)| parse_form_field(&html[at + 1..])).collect()))
     }
 }
 
-impl Fields {
+impl HtmlForm {
     pub fn get(&self, name: &str) -> &str {
         self.0.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
     }
@@ -132,15 +134,15 @@ impl Fields {
 }
 
 /// The name and value that an element contributes to its form. `html` starts after the element's `<`.
-fn field(html: &str) -> Option<(String, String)> {
+fn parse_form_field(html: &str) -> Option<(String, String)> {
     let (tag, content) = html.split_once('>')?;
-    let attribute = |name: &str| between(tag, &format!(" {name}=\""), "\"").map(unescape);
+    let attribute = |name: &str| text_between(tag, &format!(" {name}=\""), "\"").map(unescape);
     let value = match (tag.split(' ').next()?, attribute("type").as_deref()) {
         ("textarea", _) => unescape(content.split('<').next()?),
         ("select", _) => {
             let mut options = content.split("</select>").next()?.split("<option").skip(1);
             let selected = options.clone().find(|option| option.contains(" selected>")).or(options.next())?;
-            unescape(between(selected, " value=\"", "\"")?)
+            unescape(text_between(selected, " value=\"", "\"")?)
         }
         ("input", Some("checkbox" | "radio")) if !tag.contains(" checked") => return None,
         ("input", Some("checkbox")) => attribute("value").unwrap_or_else(|| "on".into()),

@@ -18,7 +18,7 @@ const CROSS_ORIGIN: [&str; 9] = [
 /// The suffixes of the cross-origin paths that scripts request under a Keycloak realm's URL.
 const REALM_CROSS_ORIGIN: [&str; 4] = ["/token", "/openid-configuration", "/logout", "/realms/acme"];
 /// Parts of a JSON response that mark it as containing a secret or a user's claims.
-const SECRETS: [&str; 9] = [
+const SECRET_MARKERS: [&str; 9] = [
     "\"symbolon_api_",
     "\"access_token\":",
     "\"refresh\":",
@@ -38,9 +38,9 @@ pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
     ensure!(!page.header("x-request-id").is_empty(), "the X-Request-Id header is missing");
     ensure!(!page.text.contains(settings::SECRET), "the response contains a secret of the settings");
-    let cookies = SetCookie::all(page)?;
+    let cookies = SetCookie::parse_all(page)?;
     cookies.iter().try_for_each(|cookie| cookie.check(probe))?;
-    let markers: &[&str] = if page.is_html() { &SECRETS_ON_PAGES } else { &SECRETS };
+    let markers: &[&str] = if page.is_html() { &SECRETS_ON_PAGES } else { &SECRET_MARKERS };
     let has_secret = request.path != "/api/openapi.json" && markers.iter().any(|marker| page.text.contains(marker));
     let is_private = request.path == "/userinfo" && request.method != Method::OPTIONS;
     if has_secret
@@ -51,7 +51,7 @@ pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -
         ensure!(page.header("cache-control") == "no-store", "a response that contains a secret is cacheable");
     }
     check_cors(request, page)?;
-    if let Some(address) = page.next() {
+    if let Some(address) = page.next_url() {
         check_destination(&address)?;
     }
     if page.is_html() {

@@ -5,12 +5,12 @@ use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use super::admin::FRESH_S;
-use super::browser::SESSION;
-use super::routes::{self, Access, Route};
+use super::browser::SESSION_COOKIE;
+use super::routes::{self, RequiredAccess, Route};
 use super::sign_in::SIGN_IN;
 use super::*;
 use crate::client::ADMINS;
-use crate::client::api::segment;
+use crate::client::api::path_segment;
 use crate::scripts::ledger::MARGIN_S;
 use crate::scripts::request::Request;
 
@@ -102,7 +102,7 @@ impl Role {
     }
 
     fn may_use(self, route: &Route) -> bool {
-        use Access::*;
+        use RequiredAccess::*;
         let (access, is_read) = (route.access, route.method == Method::GET);
         let path = route.path.strip_prefix("/api/admin/").unwrap_or_default();
         let is_open_to_tokens = is_read || !CLOSED_TO_TOKENS.contains(&path);
@@ -135,8 +135,8 @@ struct Targets {
     sid: String,
 }
 
-/// One role on its way through the routes.
-struct Visitor<'a> {
+/// Requests each route in one role.
+struct RouteVisitor<'a> {
     node: &'a HttpNode,
     role: Role,
     browser: Browser,
@@ -175,17 +175,17 @@ fn is_refusal(page: &Page) -> bool {
     matches!(page.status, 401 | 403) || page.leads_to(SIGN_IN) || page.text.starts_with("event: over")
 }
 
-impl Visitor<'_> {
+impl RouteVisitor<'_> {
     async fn visit(&self, route: &Route) -> Result<()> {
         let is_read = matches!(route.method, Method::GET | Method::OPTIONS);
         let request = route.request(&self.targets.name, &self.targets.sid);
         match (self.role, route.access) {
-            (_, Access::Peer) => Ok(()),
+            (_, RequiredAccess::Peer) => Ok(()),
             (Role::Operator, _) if !route.path.starts_with("/api/admin/") => Ok(()),
             (Role::OtherSite, _) if is_read => Ok(()),
-            (Role::OtherSite, Access::Public) => self.send_without_effect(request).await.map(drop),
-            (Role::Anonymous, Access::Public) if is_read => self.read(request).await.map(drop),
-            (_, Access::Public) => Ok(()),
+            (Role::OtherSite, RequiredAccess::Public) => self.send_without_effect(request).await.map(drop),
+            (Role::Anonymous, RequiredAccess::Public) if is_read => self.read(request).await.map(drop),
+            (_, RequiredAccess::Public) => Ok(()),
             (role, _) if !role.may_use(route) => {
                 let page = self.send_without_effect(request).await?;
                 let is_refused = match role {
@@ -220,9 +220,10 @@ impl Visitor<'_> {
 
     /// Reads a route. Pages get markup in the query parameters that they may repeat.
     async fn read(&self, mut request: HttpRequest) -> Result<Page> {
-        if request.path.starts_with("/ui/") && !request.path.contains('?') && self.node.once_in(2) {
+        if request.path.starts_with("/ui/") && !request.path.contains('?') && self.node.one_in(2) {
             let parameters = ["q", "name", "scope", "new", "done", "lacks", "open", "actor", "subject"];
-            request.path += &format!("?{}", parameters.map(|name| format!("{name}={}", segment(MARKUP))).join("&"));
+            request.path +=
+                &format!("?{}", parameters.map(|name| format!("{name}={}", path_segment(MARKUP))).join("&"));
         }
         self.send_without_effect(request).await
     }
@@ -235,12 +236,12 @@ impl Visitor<'_> {
         }
         if self.role == Role::OtherSite {
             request.headers =
-                self.node.one_of(&OTHER_ORIGINS).iter().map(|(name, value)| (*name, value.to_string())).collect();
+                self.node.choose(&OTHER_ORIGINS).iter().map(|(name, value)| (*name, value.to_string())).collect();
         }
         let mut browser = self.browser.clone();
         let page = self.node.browse(&mut browser, request).await?;
         ensure!(
-            browser.cookie(SESSION) == self.browser.cookie(SESSION),
+            browser.cookie(SESSION_COOKIE) == self.browser.cookie(SESSION_COOKIE),
             "{}, and unexpectedly changes the session",
             page.summary()
         );
@@ -286,11 +287,11 @@ impl HttpNode {
 
     /// Keeps an administrator and a help desk member signed in, so that later scripts have stale sessions.
     pub(in crate::scripts) async fn keep_long_lived_sessions(&self) -> Result<()> {
-        if self.browsers.borrow().long_lived[1].cookie(SESSION).is_none() {
+        if self.browsers.borrow().long_lived[1].cookie(SESSION_COOKIE).is_none() {
             self.add_own_user(HELP_DESK, &[HELPERS]).await?;
         }
         for (at, (user, password)) in [(USER, PASSWORD), (HELP_DESK, OWN_PASSWORD)].into_iter().enumerate() {
-            if self.browsers.borrow().long_lived[at].session(&self.probe().later(MINUTE_S)).is_none() {
+            if self.browsers.borrow().long_lived[at].session(&self.probe().advanced_by(MINUTE_S)).is_none() {
                 let mut browser = Browser::default();
                 browser.stays = true;
                 let browser = self.sign_in_as(browser, user, password).await?;
@@ -316,19 +317,19 @@ impl HttpNode {
         }
         self.add_own_app(&name, false).await?;
         let browser = self.sign_in_as(Browser::default(), &name, OWN_PASSWORD).await?;
-        Ok(Targets { sid: hex(self.keep_session(&browser)?.session.sid), name, browser })
+        Ok(Targets { sid: session_id_hex(self.keep_session(&browser)?.session.sid), name, browser })
     }
 
     /// The browser or script of a caller in this role.
-    async fn client_in(&self, role: Role) -> Result<Browser> {
+    async fn client_for_role(&self, role: Role) -> Result<Browser> {
         let name = self.unique_name("visitor");
         match role {
-            Role::Anonymous | Role::ServiceToken | Role::Operator => Ok(Browser::script()),
+            Role::Anonymous | Role::ServiceToken | Role::Operator => Ok(Browser::api_client()),
             Role::ReadOnlyToken
             | Role::HelpDeskToken
             | Role::AdminToken
             | Role::GrantedToken
-            | Role::RevokedToken => Ok(Browser::script()),
+            | Role::RevokedToken => Ok(Browser::api_client()),
             Role::HelpDesk => self.sign_in_as(self.any_client(), HELP_DESK, OWN_PASSWORD).await,
             Role::Administrator | Role::OtherSite => self.sign_in_as(self.any_client(), USER, PASSWORD).await,
             Role::StaleHelpDesk | Role::StaleAdministrator => {
@@ -384,27 +385,28 @@ impl ScriptRunner {
     pub async fn try_routes(&mut self) -> Result<()> {
         check_route_table()?;
         let node = &self.http()?.clone();
-        let role = match node.one_of(&ROLES) {
+        let role = match node.choose(&ROLES) {
             role @ Role::StaleHelpDesk if node.stale_browser(role).is_none() => Role::HelpDesk,
             role @ Role::StaleAdministrator if node.stale_browser(role).is_none() => Role::OtherSite,
             role if role.api_token().is_some() && !self.has_api_tokens() => Role::Anonymous,
             role => role,
         };
         let (targets, mut browser, mut authorization) =
-            (node.create_targets().await?, node.client_in(role).await?, None);
+            (node.create_targets().await?, node.client_for_role(role).await?, None);
         if let Some((token_role, grants)) = role.api_token() {
-            let held = self.create_api_token(USER, token_role, grants).await?;
+            let tracked = self.create_api_token(USER, token_role, grants).await?;
             if role == Role::RevokedToken {
-                self.ask(held.revocation()).await?;
-                self.expect_token_ended(&held, "it was revoked")?;
+                self.request(tracked.revoke_request()).await?;
+                self.expect_token_ended(&tracked, "it was revoked")?;
             }
-            authorization = Some(format!("Bearer {}", held.token));
+            authorization = Some(format!("Bearer {}", tracked.token));
         }
         match role {
             Role::ServiceToken => {
-                let request = Request::grant(&self.probe(), &self.ledger, App::Auditor, "client_credentials");
-                let token = self.tokens(&request).await?.access_token;
-                (browser, authorization) = (browser.with_cookie(SESSION, &token), Some(format!("Bearer {token}")));
+                let request = Request::for_grant(&self.probe(), &self.ledger, App::Auditor, "client_credentials");
+                let token = self.request_tokens(&request).await?.access_token;
+                (browser, authorization) =
+                    (browser.with_cookie(SESSION_COOKIE, &token), Some(format!("Bearer {token}")));
             }
             Role::Operator => node.misuse_operator_signature().await?,
             Role::OtherSite => node.post_json_as_text(browser.clone()).await?,
@@ -412,7 +414,7 @@ impl ScriptRunner {
         }
         node.await_agreement().await;
         node.take_mails();
-        let visitor = Visitor { node, role, browser, authorization, targets };
+        let visitor = RouteVisitor { node, role, browser, authorization, targets };
         for route in routes::all() {
             visitor.visit(&route).await.with_context(|| format!("in the role {role:?}"))?;
         }

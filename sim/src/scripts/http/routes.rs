@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use self::Access::*;
+use self::RequiredAccess::*;
 use super::*;
 
 /// The least that a caller needs for a route.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum RequiredAccess {
     /// No session. The route may check credentials of its own, such as a client secret.
     Public,
     /// No session, but the request must come from one of the issuer's pages.
@@ -33,11 +33,11 @@ pub(super) enum Access {
 /// `{user}`, `{group}`, `{app}`, `{scope}` and `{sid}` stand for objects that the script creates, `{unknown}` for a
 /// nonexistent name, and `{=text}` for a path parameter with that value. A route has several rows if the required
 /// access depends on the request.
-type Row = (&'static str, &'static str, Access, &'static str);
+type RouteRow = (&'static str, &'static str, RequiredAccess, &'static str);
 
 const EMPTY_IMPORT: &str = r#"{"options":{"source":"csv"},"records":{}}"#;
 
-const PUBLIC: &[Row] = &[
+const PUBLIC: &[RouteRow] = &[
     ("POST OPTIONS", "/token", Public, ""),
     ("POST OPTIONS", "/revoke", Public, ""),
     ("POST OPTIONS", "/par", Public, ""),
@@ -128,7 +128,7 @@ const PUBLIC: &[Row] = &[
 
 const PASSKEY: &str = r#"{"name": "", "credential": {"rawId": "AA", "response": {"clientDataJSON": "AA"}}}"#;
 
-const ACCOUNT: &[Row] = &[
+const ACCOUNT: &[RouteRow] = &[
     ("GET", "/", User, ""),
     ("GET", "/ui", User, ""),
     ("GET", "/ui/", User, ""),
@@ -160,7 +160,7 @@ const ACCOUNT: &[Row] = &[
     ("POST", "/ui/upstream/{=partner}/tie", User, ""),
 ];
 
-const CONSOLE: &[Row] = &[
+const CONSOLE: &[RouteRow] = &[
     ("GET", "/ui/overview", Admin, ""),
     ("GET", "/ui/conflicts", Admin, ""),
     ("POST", "/ui/conflicts", FreshAdmin, "version=merged"),
@@ -279,7 +279,7 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/apps/{app}/trial", Admin, "address=https://changed.example/back"),
 ];
 
-const ADMIN_API: &[Row] = &[
+const ADMIN_API: &[RouteRow] = &[
     ("GET", "/api/admin/users", HelpDesk, ""),
     ("POST", "/api/admin/users", FreshAdmin, r#"{"username": "intruder"}"#),
     ("GET", "/api/admin/users/{user}", HelpDesk, ""),
@@ -388,7 +388,7 @@ const ADMIN_API: &[Row] = &[
 pub(super) struct Route {
     pub method: Method,
     pub path: &'static str,
-    pub access: Access,
+    pub access: RequiredAccess,
     pub body: &'static str,
 }
 
@@ -400,7 +400,7 @@ pub(super) fn all() -> impl Iterator<Item = Route> {
 }
 
 /// A route without its query, and without the names of its path parameters.
-fn pattern(method: &Method, path: &str) -> String {
+fn route_pattern(method: &Method, path: &str) -> String {
     let segments = path.split('?').next().unwrap_or(path).split('/');
     let segments: Vec<&str> = segments.map(|segment| if segment.starts_with('{') { "{}" } else { segment }).collect();
     format!("{method} {}", segments.join("/"))
@@ -408,13 +408,14 @@ fn pattern(method: &Method, path: &str) -> String {
 
 /// Checks that the table lists exactly the routes of the node's router.
 pub fn check_route_table() -> Result<()> {
-    static SERVED: LazyLock<BTreeSet<String>> =
-        LazyLock::new(|| crate::client::route_list().iter().map(|(method, path)| pattern(method, path)).collect());
-    compare(&SERVED)
+    static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+        crate::client::route_list().iter().map(|(method, path)| route_pattern(method, path)).collect()
+    });
+    compare_with_router(&SERVED)
 }
 
-fn compare(served: &BTreeSet<String>) -> Result<()> {
-    let listed: BTreeSet<String> = all().map(|route| pattern(&route.method, route.path)).collect();
+fn compare_with_router(served: &BTreeSet<String>) -> Result<()> {
+    let listed: BTreeSet<String> = all().map(|route| route_pattern(&route.method, route.path)).collect();
     let (unlisted, gone): (Vec<_>, Vec<_>) =
         (served.difference(&listed).collect(), listed.difference(served).collect());
     ensure!(
@@ -431,10 +432,10 @@ mod tests {
 
     #[test]
     fn route_table_must_match_the_router_in_both_directions() {
-        let mut served: BTreeSet<String> = all().map(|route| pattern(&route.method, route.path)).collect();
+        let mut served: BTreeSet<String> = all().map(|route| route_pattern(&route.method, route.path)).collect();
         served.insert("POST /api/admin/new".into());
-        assert!(compare(&served).unwrap_err().to_string().contains("POST /api/admin/new"));
+        assert!(compare_with_router(&served).unwrap_err().to_string().contains("POST /api/admin/new"));
         served.retain(|route| !route.contains("/api/admin/new") && route != "GET /livez");
-        assert!(compare(&served).unwrap_err().to_string().contains("GET /livez"));
+        assert!(compare_with_router(&served).unwrap_err().to_string().contains("GET /livez"));
     }
 }

@@ -11,21 +11,21 @@ pub(super) const SECRET: &str = "write-only-secret";
 const LATER_MS: u64 = 200;
 
 /// The secret that belongs to a host. The host names it, so that a secret at the wrong host is recognizable.
-fn secret_of(host: &str) -> String {
+fn secret_for_host(host: &str) -> String {
     format!("{SECRET} of {host}")
 }
 
-fn mail_at(host: &str) -> Value {
+fn mail_settings(host: &str) -> Value {
     json!({
         "server": format!("smtps://{host}"),
         "from": "login@example.org",
         "user": "login",
-        "password": secret_of(host),
+        "password": secret_for_host(host),
     })
 }
 
-fn provider_at(host: &str) -> Value {
-    json!({ "issuer": format!("https://{host}"), "client_id": "symbolon", "client_secret": secret_of(host) })
+fn provider_settings(host: &str) -> Value {
+    json!({ "issuer": format!("https://{host}"), "client_id": "symbolon", "client_secret": secret_for_host(host) })
 }
 
 /// An administrator who has just signed in, with access to every node.
@@ -37,8 +37,8 @@ struct Administrator {
 
 impl Administrator {
     /// `None` if a member runs an older release, on which no setting applies.
-    async fn at(node: &HttpNode) -> Result<Option<Administrator>> {
-        let count = node.gateway.nodes();
+    async fn sign_in_at(node: &HttpNode) -> Result<Option<Administrator>> {
+        let count = node.gateway.node_count();
         let nodes = (0..count).map(|offset| HttpNode { index: (node.index + offset) % count, ..node.clone() });
         let running = nodes.filter(|node| node.gateway.view(node.index).is_some());
         let admin = Administrator { nodes: running.collect(), browser: node.console_browser().await? };
@@ -49,7 +49,7 @@ impl Administrator {
             return Ok(Some(admin));
         }
         if is_current(node) {
-            let page = admin.write(0, Method::PUT, "upstream.refused", provider_at("refused.example")).await?;
+            let page = admin.write(0, Method::PUT, "upstream.refused", provider_settings("refused.example")).await?;
             page.expect(409).context("saving a provider that an older member would ignore")?;
         }
         Ok(None)
@@ -87,8 +87,8 @@ impl Administrator {
     /// Isolates the script's node. Returns the two sides in random order.
     fn partition(&self) -> [usize; 2] {
         let node = &self.nodes[0];
-        node.gateway.set_links(node.one_of(&[PeerLinks::Cut, PeerLinks::Delayed]));
-        node.one_of(&[[0, 1], [1, 0]])
+        node.gateway.set_links(node.choose(&[PeerLinks::Cut, PeerLinks::Delayed]));
+        node.choose(&[[0, 1], [1, 0]])
     }
 
     /// Requires that every node sends mail through this host, and has never used a password with another host.
@@ -98,9 +98,9 @@ impl Administrator {
         for (index, node) in self.nodes.iter().enumerate() {
             self.call(index, Method::POST, "mail/test", &json!({ "to": "reader@example.org" })).await?.json()?;
             node.take_mails();
-            let accounts = node.gateway.outside(node.index).mail_accounts();
+            let accounts = node.gateway.external_services(node.index).mail_accounts();
             for (used, password) in &accounts {
-                ensure!(*password == secret_of(used), "a node uses another server's password for {used}");
+                ensure!(*password == secret_for_host(used), "a node uses another server's password for {used}");
             }
             let last = accounts.last().map(|(used, _)| used.as_str());
             ensure!(last == Some(host), "a node uses the mail server {last:?}, expected {host}");
@@ -113,7 +113,8 @@ impl Administrator {
         let before = self.converged_section(section).await?;
         for (flaw, values) in changes {
             for (method, path) in [(Method::PATCH, section.to_owned()), (Method::POST, format!("{section}/test"))] {
-                let page = self.write(self.nodes[0].below(self.nodes.len()), method, &path, values.clone()).await?;
+                let page =
+                    self.write(self.nodes[0].random_below(self.nodes.len()), method, &path, values.clone()).await?;
                 page.expect(400).with_context(|| format!("changing {section} {flaw}"))?;
             }
         }
@@ -132,7 +133,8 @@ impl Administrator {
 
     /// The number of nodes that accept a session cookie.
     fn count_accepting(&self, cookie: &str) -> usize {
-        let accepts = |node: &&HttpNode| node.probe().ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok();
+        let accepts =
+            |node: &&HttpNode| node.probe().evaluate(OpenSession { cookie: cookie.to_owned().into() }).is_ok();
         self.nodes.iter().filter(accepts).count()
     }
 }
@@ -141,12 +143,12 @@ impl ScriptRunner {
     /// Saves a mail server, which must apply on every node until the next one is saved, also across restarts.
     pub async fn save_settings(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::at(&node).await? else { return Ok(()) };
+        let Some(admin) = Administrator::sign_in_at(&node).await? else { return Ok(()) };
         if let Some(earlier) = &self.ledger.mail_host {
             admin.expect_mail_at(earlier).await.context("checking the settings of an earlier operation")?;
         }
         let host = format!("{}.example", node.unique_name("mail"));
-        admin.write(0, Method::PUT, "mail", mail_at(&host)).await?.json()?;
+        admin.write(0, Method::PUT, "mail", mail_settings(&host)).await?.json()?;
         let refused = [
             ("to an invalid value", json!({ "from": "not an address" })),
             ("with an unknown key", json!({ "password_file": "mail.password" })),
@@ -158,7 +160,7 @@ impl ScriptRunner {
         admin.expect_mail_at(&host).await?;
         let tested = admin.write(0, Method::POST, "mail/test", json!({})).await?.json()?;
         let results = tested["nodes"].as_array().map_or(0, Vec::len);
-        ensure!(results == node.gateway.nodes(), "a test has results for {results} nodes: {tested}");
+        ensure!(results == node.gateway.node_count(), "a test has results for {results} nodes: {tested}");
         ensure!(tested["nodes"][0]["status"] == "passed", "a test of valid settings fails: {tested}");
         // Every response is checked for secrets.
         for path in ["settings", "audit"] {
@@ -172,12 +174,12 @@ impl ScriptRunner {
     /// provider settings are the laxer ones.
     pub async fn settings_conflict(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::at(&node).await?.filter(|admin| admin.nodes.len() > 1) else {
+        let Some(admin) = Administrator::sign_in_at(&node).await?.filter(|admin| admin.nodes.len() > 1) else {
             return Ok(());
         };
         let name = node.unique_name("idp");
         let (section, hosts) = (format!("upstream.{name}"), ["a", "b"].map(|side| format!("{side}.{name}.example")));
-        admin.write(0, Method::PUT, &section, provider_at(&format!("{name}.example"))).await?.json()?;
+        admin.write(0, Method::PUT, &section, provider_settings(&format!("{name}.example"))).await?.json()?;
         let strict = json!({
             "new_users": false, "trust_email": false, "pkce": true, "groups": ["it = wiki"],
             "allowed_groups": ["staff"],
@@ -193,7 +195,7 @@ impl ScriptRunner {
         for ((side, host), trust) in
             admin.partition().into_iter().zip(&hosts).zip([&strict, &json!({ "title": "Edited" })])
         {
-            admin.write(side, Method::PUT, "mail", mail_at(host)).await?.json()?;
+            admin.write(side, Method::PUT, "mail", mail_settings(host)).await?.json()?;
             admin.write(side, Method::PATCH, &section, trust.clone()).await?.json()?;
             node.gateway.sleep(LATER_MS).await;
         }
@@ -214,10 +216,10 @@ impl ScriptRunner {
     /// Removes a provider while the other side of a partition edits it and signs its user in.
     pub async fn remove_provider(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::at(&node).await? else { return Ok(()) };
+        let Some(admin) = Administrator::sign_in_at(&node).await? else { return Ok(()) };
         let name = node.unique_name("idp");
         let section = format!("upstream.{name}");
-        admin.write(0, Method::PUT, &section, provider_at(&format!("{name}.example"))).await?.json()?;
+        admin.write(0, Method::PUT, &section, provider_settings(&format!("{name}.example"))).await?.json()?;
         let refused = [("to another issuer without the secret", json!({ "issuer": "https://evil.example" }))];
         admin.expect_refusals(&section, &refused).await?;
         let mut cookies = vec![admin.sign_in(admin.nodes.len() - 1, &name).await?];

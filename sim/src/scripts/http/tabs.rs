@@ -1,25 +1,25 @@
 //! A script in which two users share a browser. The first user's page stays open while the second opens a link or
 //! signs in in another tab. The first tab's form must never act on the second user.
 
-use super::browser::SESSION;
-use super::mail::link_in;
+use super::browser::SESSION_COOKIE;
+use super::mail::extract_link_token;
 use super::oauth::CONSENT;
 use super::roles::OWN_PASSWORD;
 use super::sign_in::SECOND_FACTOR_PATH;
 use super::*;
-use crate::scripts::authorization::parameters;
+use crate::scripts::authorization::authorization_params;
 
 const DEVICE: &str = "/ui/device/confirm";
 
 /// A browser shared by two users, both created for this script.
-struct Tabs<'a> {
+struct SharedBrowser<'a> {
     node: &'a HttpNode,
     browser: Browser,
     first: String,
     second: String,
 }
 
-impl Tabs<'_> {
+impl SharedBrowser<'_> {
     async fn open(&mut self, path: &str) -> Result<Page> {
         self.node.browse(&mut self.browser, get(path)).await
     }
@@ -30,10 +30,13 @@ impl Tabs<'_> {
 
     /// Submits a form of the first user's page, which must be refused and leave the browser's session as it is.
     async fn expect_refusal(&mut self, page: &Page, action: &str, changed: &[(&str, &str)]) -> Result<()> {
-        let before = self.browser.cookie(SESSION).map(str::to_owned);
+        let before = self.browser.cookie(SESSION_COOKIE).map(str::to_owned);
         let answer = self.node.submit(&mut self.browser, page, action, changed).await?;
         ensure!(answer.status == 409, "{}, although the form was shown to another user", answer.summary());
-        ensure!(self.browser.cookie(SESSION) == before.as_deref(), "a refused form changed the session cookie");
+        ensure!(
+            self.browser.cookie(SESSION_COOKIE) == before.as_deref(),
+            "a refused form changed the session cookie"
+        );
         Ok(())
     }
 
@@ -41,11 +44,13 @@ impl Tabs<'_> {
     async fn use_links(&mut self) -> Result<()> {
         let (node, mut tabs) = (self.node, Vec::new());
         for user in [self.first.clone(), self.second.clone()] {
-            let made = node.admin_api(Method::POST, &format!("users/{user}/reset?mail=false"), &Value::Null).await?;
-            let link = link_in(&text_in(&made.json()?, "link")?).context("the link does not lead to the issuer")?;
+            let created =
+                node.admin_api(Method::POST, &format!("users/{user}/reset?mail=false"), &Value::Null).await?;
+            let link = extract_link_token(&string_field(&created.json()?, "link")?)
+                .context("the link does not lead to the issuer")?;
             tabs.push((user, node.open_link(&mut self.browser, &link).await?.expect(200)?));
         }
-        if node.once_in(4) {
+        if node.one_in(4) {
             tabs.reverse();
         }
         for (user, page) in tabs {
@@ -74,7 +79,7 @@ impl Tabs<'_> {
         self.node.add_own_authenticator(&self.first).await?;
         let codes = self.node.add_own_authenticator(&self.second).await?;
         let redirect = self.enter_password(self.first.clone()).await?;
-        let page = self.node.follow(&mut self.browser, &redirect).await?.expect(200)?;
+        let page = self.node.follow_redirect(&mut self.browser, &redirect).await?.expect(200)?;
         self.enter_password(self.second.clone()).await?;
         self.expect_refusal(&page, SECOND_FACTOR_PATH, &[("code", &codes[0])]).await
     }
@@ -82,9 +87,9 @@ impl Tabs<'_> {
     async fn allow_app(&mut self) -> Result<()> {
         self.node.add_own_app(&self.first, true).await?;
         self.enter_password(self.first.clone()).await?.expect(200)?;
-        let request = parameters(&self.first, "https://own.example/back", "openid");
+        let request = authorization_params(&self.first, "https://own.example/back", "openid");
         let redirect = self.open(&format!("/authorize?{}", request.query())).await?;
-        let page = self.node.follow(&mut self.browser, &redirect).await?.expect(200)?;
+        let page = self.node.follow_redirect(&mut self.browser, &redirect).await?.expect(200)?;
         self.enter_password(self.second.clone()).await?.expect(200)?;
         self.expect_refusal(&page, CONSENT, &[("answer", "allow")]).await
     }
@@ -99,7 +104,7 @@ impl Tabs<'_> {
         if begun.status == 429 {
             return Ok(());
         }
-        let typed = text_in(&begun.json()?, "user_code")?;
+        let typed = string_field(&begun.json()?, "user_code")?;
         self.enter_password(self.first.clone()).await?.expect(200)?;
         let page = node.browse(&mut self.browser, post_form(DEVICE, &[("user_code", &typed)])).await?;
         if page.status == 400 {
@@ -117,8 +122,8 @@ impl ScriptRunner {
         for user in [&first, &second] {
             node.add_own_user(user, &[]).await?;
         }
-        let mut tabs = Tabs { node, browser: Browser::default(), first, second };
-        match node.below(6) {
+        let mut tabs = SharedBrowser { node, browser: Browser::default(), first, second };
+        match node.random_below(6) {
             0 | 1 => tabs.use_links().await,
             2 => tabs.change_account().await,
             3 => tabs.enter_code().await,

@@ -27,7 +27,7 @@ pub(super) enum Response<T> {
 }
 
 /// A method and a path below `/api/admin/`, such as `DELETE users/jan`.
-pub(super) fn api(line: impl AsRef<str>, body: Value) -> Route {
+pub(super) fn api_route(line: impl AsRef<str>, body: Value) -> Route {
     let (method, path) = line.as_ref().split_once(' ').expect("a route has a method");
     let api = with_json(method.parse().expect("a valid method"), &format!("/api/admin/{path}"), &body);
     Route { api, form: None }
@@ -48,7 +48,7 @@ impl Client {
     pub(super) async fn admin(&self) -> Outcome<Admin<'_>> {
         let credential = match self.caller {
             "" => None,
-            SCRIPT => Some(match self.usable(&API_TOKEN, ROOT) {
+            SCRIPT => Some(match self.latest_usable(&API_TOKEN, ROOT) {
                 Ok(token) => token,
                 Err(_) => api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?,
             }),
@@ -92,62 +92,63 @@ impl Admin<'_> {
     pub fn request_if(&self, is_permitted: Condition) -> Request<'_> {
         let Some(credential) = &self.credential else { return self.cx.request() };
         // The HTTP layer checks roles.
-        self.cx.with(credential).needs(if self.cx.is_http() { is_permitted } else { UNKNOWN })
+        self.cx.request_with(credential).needs(if self.cx.is_http() { is_permitted } else { UNKNOWN })
     }
 
     /// What revokes the node invitations that this caller creates.
-    pub fn delegation(&self) -> Vec<Scope> {
+    pub fn invitation_scopes(&self) -> Vec<RevocationScope> {
         match &self.credential {
             Some(token) if self.token_role().is_some() => token.scopes.clone(),
-            Some(session) => vec![cluster(), account(session.user)],
+            Some(session) => vec![cluster_scope(), account(session.user)],
             None => Vec::new(),
         }
     }
 
     /// What revokes the links that this caller creates.
-    pub fn authorship(&self) -> Vec<Scope> {
-        let of_user = |user| [created_links(user), membership(user, if user == DESK { HELPERS } else { ADMINS })];
-        self.user().into_iter().flat_map(of_user).chain(self.delegation()).collect()
+    pub fn link_scopes(&self) -> Vec<RevocationScope> {
+        let of_user =
+            |user| [created_links(user), membership(user, if user == HELP_DESK { HELPERS } else { ADMINS })];
+        self.user().into_iter().flat_map(of_user).chain(self.invitation_scopes()).collect()
     }
 
     /// Sends a change, and ignores the contents of the response.
-    pub async fn change<T: Send + 'static>(
+    pub async fn send_change<T: Send + 'static>(
         &self,
-        question: impl Question<Answer = Result<T, Refusal>>,
+        request: impl Question<Answer = Result<T, Refusal>>,
         route: Route,
     ) -> Outcome {
-        self.call(|_| question, route).await.map(drop)
+        self.call(|_| request, route).await.map(drop)
     }
 
     pub async fn call<T: Send + 'static, Q>(
         &self,
-        question: impl FnOnce(Actor) -> Q,
+        request: impl FnOnce(Actor) -> Q,
         route: Route,
     ) -> Outcome<Response<T>>
     where
         Q: Question<Answer = Result<T, Refusal>>,
     {
         if self.cx.is_http() {
-            return Box::pin(self.http(route)).await.map(Response::Http);
+            return Box::pin(self.send_http(route)).await.map(Response::Http);
         }
         let actor = self.actor().await?;
-        self.cx.decide(OnBehalfOf(actor.clone(), question(actor))).await.map(Response::Core)
+        self.cx.try_execute(OnBehalfOf(actor.clone(), request(actor))).await.map(Response::Core)
     }
 
     pub async fn actor(&self) -> Outcome<Actor> {
         Ok(match &self.credential {
             None => Actor::Operator,
             Some(token) if self.token_role().is_some() => Actor::ApiToken(
-                self.cx.decide(AuthenticateApiToken { token: token.secret.clone().into() }).await?.into(),
+                self.cx.try_execute(AuthenticateApiToken { token: token.secret.clone().into() }).await?.into(),
             ),
             Some(session) => Actor::User(self.cx.open(session).await?.user),
         })
     }
 
-    pub async fn http(&self, Route { mut api, form }: Route) -> Outcome<Value> {
+    pub async fn send_http(&self, Route { mut api, form }: Route) -> Outcome<Value> {
         let cx = self.cx;
-        match (&self.credential, form.filter(|_| cx.once_in(2))) {
-            (None, _) => api.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &api, 0, cx.serial())),
+        match (&self.credential, form.filter(|_| cx.one_in(2))) {
+            (None, _) => api.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &api, 0, cx.next_serial())),
             (Some(token), _) if self.token_role().is_some() => {
                 api.authorization = Some(format!("Bearer {}", token.secret))
             }
@@ -156,14 +157,16 @@ impl Admin<'_> {
                 let mut request = post_encoded(&path, fields);
                 if is_page {
                     let page = cx.browse(session, get(&path)).await?;
-                    request =
-                        page.form(&path).map_err(|_| OperationError::Refused(page.outline()))?.submit(&path, &[]);
+                    request = page
+                        .form(&path)
+                        .map_err(|_| OperationError::Refused(page.redacted_summary()))?
+                        .submit(&path, &[]);
                 }
                 let page = cx.browse(session, request).await?;
                 return if page.confirms_change() {
                     Ok(Value::Null)
                 } else {
-                    Err(OperationError::Inconclusive(page.outline()))
+                    Err(OperationError::Inconclusive(page.redacted_summary()))
                 };
             }
         }

@@ -1,4 +1,4 @@
-//! Administrators create and revoke API tokens.
+//! Workload operations in which administrators create and revoke API tokens.
 
 use std::time::Duration;
 
@@ -9,28 +9,28 @@ use super::admin::{Admin, Response};
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-api-token", 3, "CALLER creates an API token for USER", |cx| Box::pin(add(cx)))
+    operation("add-api-token", 3, "CALLER creates an API token for USER", |cx| Box::pin(add_token(cx)))
         .routine()
-        .users(&[ROOT, DESK]),
-    operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke(cx)))
+        .for_users(&[ROOT, HELP_DESK]),
+    operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke_token(cx)))
         .after(&["add-api-token"]),
 ];
 
 /// Its details are its role.
 pub(super) static API_TOKEN: CredentialType =
-    CredentialType::new("API token", CredentialKind::ApiToken, |cx, it| Box::pin(present(cx, it)));
+    CredentialType::new("API token", CredentialKind::ApiToken, |cx, it| Box::pin(present_token(cx, it)));
 
-async fn present(cx: &Client, token: &Credential) -> Outcome {
+async fn present_token(cx: &Client, token: &Credential) -> Outcome {
     if !cx.is_http() {
-        return cx.decide(AuthenticateApiToken { token: token.secret.clone().into() }).await.map(drop);
+        return cx.try_execute(AuthenticateApiToken { token: token.secret.clone().into() }).await.map(drop);
     }
     cx.send(HttpRequest { authorization: Some(format!("Bearer {}", token.secret)), ..get("/api/admin/users") })
         .await
         .map(drop)
 }
 
-async fn add(cx: &Client) -> Outcome {
-    let role = if cx.user == DESK { TokenRole::HelpDesk } else { cx.one_of(&TokenRole::ALL) };
+async fn add_token(cx: &Client) -> Outcome {
+    let role = if cx.user == HELP_DESK { TokenRole::HelpDesk } else { cx.choose(&TokenRole::ALL) };
     create(&cx.admin().await?, cx.user, role).await.map(drop)
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn create_with(
     grants: &[TokenGrant],
 ) -> Outcome<Arc<Credential>> {
     let cx = admin.cx;
-    let (name, lifetime) = (format!("script{}", cx.serial()), Duration::from_secs(cx.one_of(&[1, 366]) * DAY_S));
+    let (name, lifetime) = (format!("script{}", cx.next_serial()), Duration::from_secs(cx.choose(&[1, 366]) * DAY_S));
     let (is_limited, grants) = (!grants.contains(&TokenGrant::Administrators), grants.iter().copied());
     let mut body = json!({ "name": name, "role": role.name(), "owner": owner, "expires_in": lifetime.as_secs() });
     body["grants"] = grants.clone().map(TokenGrant::name).collect();
@@ -60,21 +60,23 @@ pub(super) async fn create_with(
         creator,
     };
     let request = admin.request().needs(is_active(owner) & !has_no_role(owner));
-    let token = match request.send(admin.call(question, api("POST tokens", body))).await? {
+    let token = match request.send(admin.call(question, api_route("POST tokens", body))).await? {
         Response::Core(created) => created.token.to_string(),
-        Response::Http(created) => text_in(&created, "token")?,
+        Response::Http(created) => string_field(&created, "token")?,
     };
-    let token = Credential { is_limited, ..API_TOKEN.of(owner, token) }
-        .with(role)
-        .ends_with([cluster(), account(owner)])
+    let token = Credential { is_limited, ..API_TOKEN.issued_to(owner, token) }
+        .with_details(role)
+        .ends_with([cluster_scope(), account(owner)])
         .ends_with(admin.user().map(account));
     // The token of an owner without a role authenticates, but is permitted nothing.
-    Ok(cx.issue(token.needs(is_active(owner) & (!has_no_role(owner) | UNKNOWN)).lasts(lifetime.as_secs())))
+    Ok(cx.record_issued(
+        token.requires(is_active(owner) & (!has_no_role(owner) | UNKNOWN)).with_lifetime(lifetime.as_secs()),
+    ))
 }
 
-async fn revoke(cx: &Client) -> Outcome {
-    let (admin, token) = (cx.admin().await?, cx.any_of(&API_TOKEN)?);
+async fn revoke_token(cx: &Client) -> Outcome {
+    let (admin, token) = (cx.admin().await?, cx.pick_of_type(&API_TOKEN)?);
     let id = token.secret.split('_').nth(2).unwrap_or_default();
-    let route = api(format!("DELETE tokens/{id}"), Value::Null).or_page(format!("settings/tokens/{id}/revoke"));
-    admin.request().revokes([token.scope()]).send(admin.change(RevokeApiToken { id: id.into() }, route)).await
+    let route = api_route(format!("DELETE tokens/{id}"), Value::Null).or_page(format!("settings/tokens/{id}/revoke"));
+    admin.request().revokes([token.scope()]).send(admin.send_change(RevokeApiToken { id: id.into() }, route)).await
 }

@@ -1,4 +1,4 @@
-//! Administrators manage apps, and who may use them.
+//! Workload operations in which administrators manage apps and their access rules.
 
 use symbolon_core::admin::*;
 use symbolon_core::oauth::RevokeConsent;
@@ -15,20 +15,21 @@ pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_c
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-app", 1, "CALLER adds APP", |cx| Box::pin(async { add(&cx.admin().await?, cx.app).await }))
         .after(&["delete-app"])
-        .apps(APPS),
-    operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).apps(APPS),
-    operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(restrict(cx))).apps(APPS),
+        .for_apps(APPS),
+    operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).for_apps(APPS),
+    operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(set_access_rule(cx)))
+        .for_apps(APPS),
     operation("limit-scopes", 1, "CALLER changes the scopes of APP", |cx| Box::pin(limit_scopes(cx)))
-        .apps(&[TOOLS, AGENT, PHONE]),
-    operation("deny-app", 2, "CALLER denies or restores USER's access to APP", |cx| Box::pin(deny(cx)))
-        .users(USERS)
-        .apps(APPS),
+        .for_apps(&[TOOLS, AGENT, PHONE]),
+    operation("deny-app", 2, "CALLER denies or restores USER's access to APP", |cx| Box::pin(toggle_denial(cx)))
+        .for_users(USERS)
+        .for_apps(APPS),
     operation("revoke-access", 3, "CALLER revokes APP's access to USER", |cx| Box::pin(revoke_access(cx)))
-        .users(USERS)
-        .apps(APPS),
+        .for_users(USERS)
+        .for_apps(APPS),
 ];
 
-pub(super) fn profile(app: &str) -> Value {
+pub(super) fn app_profile(app: &str) -> Value {
     let mut profile = match app {
         WIKI => json!({ "consent_required": true, "scope": "read write register_clients", "keycloak_realm": "acme" }),
         PHONE => json!({ "token_endpoint_auth_method": "none", "scope": "read write" }),
@@ -51,13 +52,16 @@ pub(super) fn profile(app: &str) -> Value {
 pub(super) async fn define_scopes(admin: &Admin<'_>) -> Outcome {
     for scope in ["read", "write", "register_clients"] {
         let question = PutItem { kind: collection("scopes"), id: scope.into(), fields: json!({}) };
-        admin.request().send(admin.change(question, api(format!("PUT scopes/{scope}"), json!({})))).await?;
+        admin
+            .request()
+            .send(admin.send_change(question, api_route(format!("PUT scopes/{scope}"), json!({}))))
+            .await?;
     }
     Ok(())
 }
 
 pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
-    let mut body = profile(app);
+    let mut body = app_profile(app);
     body["client_id"] = json!(app);
     if ![PHONE, PORTAL, PAYROLL].contains(&app) {
         body["client_secret"] = json!(SECRET);
@@ -65,66 +69,70 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     if admin.cx.has_older_member() {
         body.as_object_mut().map(|fields| fields.remove("keycloak_realm"));
     }
-    let route = api("POST clients", body.clone());
+    let route = api_route("POST clients", body.clone());
     let given = ClientOptions::take(&mut body)?;
     // The access rule and the denials of a deleted app with this ID still apply.
     let request = admin.request().needs(!exists(app)).sets(exists(app), true).sets(is_read_only(app), false);
     request
         .may_revoke([whole_app(app)])
-        .send(admin.change(CreateClientWithOptions(new_client(&body)?, given), route))
+        .send(admin.send_change(CreateClientWithOptions(new_client(&body)?, given), route))
         .await
 }
 
 async fn delete(cx: &Client) -> Outcome {
     let (admin, app) = (cx.admin().await?, cx.app);
-    let route = api(format!("DELETE clients/{app}"), Value::Null)
+    let route = api_route(format!("DELETE clients/{app}"), Value::Null)
         .or_button(format!("apps/{app}/delete"), format!("sure={app}"));
     let request = admin.request().changes(exists(app), false).revokes([whole_app(app)]);
-    request.send(admin.change(DeleteClient { id: app.into() }, route)).await
+    request.send(admin.send_change(DeleteClient { id: app.into() }, route)).await
 }
 
-async fn restrict(cx: &Client) -> Outcome {
-    let (admin, app, for_staff, with_factor) = (cx.admin().await?, cx.app, cx.once_in(2), cx.once_in(5));
+async fn set_access_rule(cx: &Client) -> Outcome {
+    let (admin, app, for_staff, with_factor) = (cx.admin().await?, cx.app, cx.one_in(2), cx.one_in(5));
     let factor = with_factor.then_some("required");
     let profile = json!({ "for": for_staff.then_some([STAFF]), "second_factor": factor });
     let who = if for_staff { "who=groups&groups=staff" } else { "who=all" };
     let form = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
-    let route = api(format!("PATCH clients/{app}"), profile.clone()).or_button(format!("apps/{app}/access"), form);
+    let route =
+        api_route(format!("PATCH clients/{app}"), profile.clone()).or_button(format!("apps/{app}/access"), form);
     let request = admin.request().sets(is_restricted(app), for_staff).sets(wants_factor(app), with_factor);
-    request.sets(is_edited(app), true).send(admin.change(EditClient { id: app.into(), profile }, route)).await
+    request.sets(is_edited(app), true).send(admin.send_change(EditClient { id: app.into(), profile }, route)).await
 }
 
 async fn limit_scopes(cx: &Client) -> Outcome {
-    let (admin, app, is_limited) = (cx.admin().await?, cx.app, cx.toggled(is_read_only(cx.app)));
+    let (admin, app, is_limited) = (cx.admin().await?, cx.app, cx.toggled_value(is_read_only(cx.app)));
     let profile = json!({ "scope": if is_limited { "read" } else { "read write" } });
-    let route = api(format!("PATCH clients/{app}"), profile.clone());
+    let route = api_route(format!("PATCH clients/{app}"), profile.clone());
     admin
         .request()
         .sets(is_read_only(app), is_limited)
-        .send(admin.change(EditClient { id: app.into(), profile }, route))
+        .send(admin.send_change(EditClient { id: app.into(), profile }, route))
         .await
 }
 
-async fn deny(cx: &Client) -> Outcome {
+async fn toggle_denial(cx: &Client) -> Outcome {
     let (admin, user, app) = (cx.admin().await?, cx.user, cx.app);
-    let denied = cx.toggled(is_denied(user, app));
+    let denied = cx.toggled_value(is_denied(user, app));
     let (method, button) = if denied { ("PUT", "denied") } else { ("DELETE", "allowed") };
-    let route = api(format!("{method} clients/{app}/denied/{user}"), Value::Null);
+    let route = api_route(format!("{method} clients/{app}/denied/{user}"), Value::Null);
     let route = route.or_button(format!("apps/{app}/access/{button}"), format!("user={user}"));
     let question = SetDenial { user: user.into(), client: app.into(), denied, by: cx.caller.into() };
     let request = admin.request().changes(is_denied(user, app), denied).revokes(denied.then(|| access(user, app)));
-    request.send(admin.change(question, route)).await
+    request.send(admin.send_change(question, route)).await
 }
 
 async fn revoke_access(cx: &Client) -> Outcome {
     let (admin, user, app) = (cx.admin().await?, cx.user, cx.app);
-    let route = api(format!("DELETE users/{user}/apps/{app}"), Value::Null);
+    let route = api_route(format!("DELETE users/{user}/apps/{app}"), Value::Null);
     let send = async {
         if cx.is_http() {
-            return admin.http(route.or_button(format!("people/{user}/end"), format!("app={app}"))).await.map(drop);
+            return admin
+                .send_http(route.or_button(format!("people/{user}/end"), format!("app={app}")))
+                .await
+                .map(drop);
         }
         admin.actor().await?;
-        cx.ask(RevokeConsent { user: user.into(), client: app.into() }).await
+        cx.execute(RevokeConsent { user: user.into(), client: app.into() }).await
     };
     admin.request().certain_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

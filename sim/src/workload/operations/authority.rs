@@ -1,22 +1,23 @@
-//! Attempts to act as an administrator with a limited caller's credentials, or with an earlier authentication.
+//! Workload operations that attempt privilege escalation: acting as an administrator with a limited caller's
+//! credentials, or with an earlier authentication.
 
 use symbolon_core::admin::{EditGroup, OnBehalfOf};
 use symbolon_core::request::Actor;
 
 use super::admin::Admin;
 use super::api_tokens::API_TOKEN;
-use super::sessions::{Browser, PASSWORD, Progress, SESSION, enter_password};
+use super::sessions::{Browser, PASSWORD, SESSION, SignInProgress, enter_password};
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("begin-request", 1, "USER begins a slow administrative request", |cx| Box::pin(begin_request(cx)))
-        .users(LOCAL_USERS),
-    operation("escalate", 1, "a limited caller tries a credential of USER", |cx| Box::pin(escalate(cx)))
-        .users(LOCAL_USERS),
+        .for_users(LOCAL_USERS),
+    operation("escalate", 1, "a limited caller tries a credential of USER", |cx| Box::pin(try_escalation(cx)))
+        .for_users(LOCAL_USERS),
     operation("link-guest", 1, "CALLER creates a reset link for USER", |cx| Box::pin(links::create(cx)))
-        .users(&[GUEST]),
+        .for_users(&[GUEST]),
     operation("set-guest-password", 1, "CALLER sets USER's password", |cx| Box::pin(users::set_password(cx)))
-        .users(&[GUEST]),
+        .for_users(&[GUEST]),
     operation("map-role", 1, "the provider promotes or demotes guest at a sign-in", |cx| Box::pin(map_role(cx))),
 ];
 
@@ -28,8 +29,8 @@ static SLOW_REQUEST: CredentialType = CredentialType::secret("authenticated requ
 
 async fn begin_request(cx: &Client) -> Outcome {
     let session = cx.session_of(cx.user).await?;
-    let actor = cx.with(&session).send(authenticate(cx, &session)).await?;
-    cx.issue(SLOW_REQUEST.of(cx.user, "").with(actor).needs(UNKNOWN));
+    let actor = cx.request_with(&session).send(authenticate(cx, &session)).await?;
+    cx.record_issued(SLOW_REQUEST.issued_to(cx.user, "").with_details(actor).requires(UNKNOWN));
     Ok(())
 }
 
@@ -41,13 +42,15 @@ async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
 }
 
 async fn map_role(cx: &Client) -> Outcome {
-    let is_admin = cx.once_in(2) && cx.expects(exists(GUEST)) == Some(true);
+    let is_admin = cx.one_in(2) && cx.expects(exists(GUEST)) == Some(true);
     providers::sign_in_at_provider(cx, &mut Browser::default(), is_admin).await.map(drop)
 }
 
-async fn escalate(cx: &Client) -> Outcome {
-    let credential = cx.any(|it| it.user == cx.user && it.is_suspect() && !it.of.is_probe_only)?;
-    tolerate(cx.with(&credential).privileged_if(true.into()).send(administer(cx, &credential)).await)
+async fn try_escalation(cx: &Client) -> Outcome {
+    let credential = cx.pick_credential(|it| it.user == cx.user && it.is_suspect() && !it.of.is_probe_only)?;
+    ignore_refusal(
+        cx.request_with(&credential).privileged_if(true.into()).send(edit_admin_group(cx, &credential)).await,
+    )
 }
 
 impl Credential {
@@ -55,7 +58,7 @@ impl Credential {
         self.is_limited && self.of.name == API_TOKEN.name
     }
 
-    /// Whether [`administer`] should try this credential.
+    /// Whether [`edit_admin_group`] should try this credential.
     pub(in crate::workload) fn is_suspect(&self) -> bool {
         self.of.name == SLOW_REQUEST.name
             || self.is_limited && [PASSWORD.name, SESSION.name, API_TOKEN.name].contains(&self.of.name)
@@ -75,20 +78,24 @@ impl Credential {
 }
 
 /// Edits the administrators' group, which no limited caller may do.
-pub(in crate::workload) async fn administer(cx: &Client, credential: &Arc<Credential>) -> Outcome {
+pub(in crate::workload) async fn edit_admin_group(cx: &Client, credential: &Arc<Credential>) -> Outcome {
     let mut credential = credential.clone();
     if credential.of.name == PASSWORD.name {
         let progress = enter_password(cx, credential.user, &credential.secret, &Browser::default()).await?;
-        let Progress::Session(cookie) = progress else { return refuse_unless(false, "a second factor is required") };
-        credential = Arc::new(SESSION.of(credential.user, cookie));
+        let SignInProgress::Session(cookie) = progress else {
+            return refuse_unless(false, "a second factor is required");
+        };
+        credential = Arc::new(SESSION.issued_to(credential.user, cookie));
     }
     let fields = json!({ "description": format!("Edited at {} with {}", cx.now().tick.0, credential.title()) });
     let admin = Admin { cx, credential: Some(credential.clone()) };
     let actor = match credential.of.name {
         name if name == SLOW_REQUEST.name => credential.details::<Actor>().clone(),
-        _ if cx.is_http() => return admin.http(api(format!("PATCH groups/{ADMINS}"), fields)).await.map(drop),
+        _ if cx.is_http() => {
+            return admin.send_http(api_route(format!("PATCH groups/{ADMINS}"), fields)).await.map(drop);
+        }
         name if name == SESSION.name => authenticate(cx, &credential).await?,
         _ => admin.actor().await?,
     };
-    cx.decide(OnBehalfOf(actor, EditGroup { name: ADMINS.into(), fields })).await.map(drop)
+    cx.try_execute(OnBehalfOf(actor, EditGroup { name: ADMINS.into(), fields })).await.map(drop)
 }

@@ -1,11 +1,11 @@
-//! Requests about the whole cluster: its keys, node invitations, and the revocation of everything.
+//! Workload operations on the whole cluster: its keys, node invitations, and cluster-wide revocation.
 
 use symbolon_core::admin::*;
 use symbolon_core::replica::{Fact, IdentityKeys};
 use symbolon_core::testkit;
 
 use super::admin::Response;
-use super::oauth::{ACCESS_TOKEN, kid_of};
+use super::oauth::{ACCESS_TOKEN, token_kid};
 use super::*;
 use crate::checks::{Moment, Observation, RecoveryStep};
 use crate::client::read_invitation;
@@ -24,11 +24,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
 
 /// Its details are the invitation and the node that created it, which is the only one to accept it.
 static NODE_INVITATION: CredentialType =
-    CredentialType::new("node invitation", CredentialKind::NodeInvitation, |cx, it| Box::pin(join(cx, it.details())))
-        .probe_only();
+    CredentialType::new("node invitation", CredentialKind::NodeInvitation, |cx, it| {
+        Box::pin(join_cluster(cx, it.details()))
+    })
+    .probe_only();
 
-fn database() -> Scope {
-    Scope("the database".to_owned())
+fn database_scope() -> RevocationScope {
+    RevocationScope("the database".to_owned())
 }
 
 /// Declares the effects of the recovery commands, which the fault schedule runs.
@@ -44,68 +46,74 @@ pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_
         }
         _ => return,
     }
-    model.begin_command("the operator recovers the node", moment, [cluster(), database()]);
+    model.begin_command("the operator recovers the node", moment, [cluster_scope(), database_scope()]);
 }
 
 async fn end_everything(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     admin
         .request()
-        .revokes([cluster()])
-        .send(admin.change(RevokeEverything, api("DELETE sessions", Value::Null)))
+        .revokes([cluster_scope()])
+        .send(admin.send_change(RevokeEverything, api_route("DELETE sessions", Value::Null)))
         .await
 }
 
 /// A rotation revokes nothing.
 async fn rotate_key(cx: &Client) -> Outcome {
     let (admin, key) = (cx.admin().await?, cx.snapshot().crypto.bytes::<32>());
-    if cx.once_in(2) {
-        return admin.request().send(admin.change(RotateSigningKey, api("POST keys/rotate", Value::Null))).await;
+    if cx.one_in(2) {
+        return admin
+            .request()
+            .send(admin.send_change(RotateSigningKey, api_route("POST keys/rotate", Value::Null)))
+            .await;
     }
-    let route = api("PUT keys/wrapping", json!({ "key": base64url(*key) }));
-    admin.request().send(admin.change(SetWrappingKey { key }, route)).await
+    let route = api_route("PUT keys/wrapping", json!({ "key": base64url(*key) }));
+    admin.request().send(admin.send_change(SetWrappingKey { key }, route)).await
 }
 
 async fn withdraw_key(cx: &Client) -> Outcome {
-    let (admin, kid) = (cx.admin().await?, kid_of(&cx.any_of(&ACCESS_TOKEN)?.secret));
-    let route = api(format!("DELETE keys/{kid}"), Value::Null).or_page(format!("advanced/keys/{kid}/withdraw"));
+    let (admin, kid) = (cx.admin().await?, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret));
+    let route = api_route(format!("DELETE keys/{kid}"), Value::Null).or_page(format!("advanced/keys/{kid}/withdraw"));
     let request = admin.request().revokes([signing_key(&kid)]).may_revoke([signing_key("any")]);
-    request.send(admin.change(WithdrawSigningKey { kid }, route)).await
+    request.send(admin.send_change(WithdrawSigningKey { kid }, route)).await
 }
 
 async fn invite_node(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     let invitation =
-        match admin.request().send(admin.call(|_| Invite, api("POST members/invite", Value::Null))).await? {
+        match admin.request().send(admin.call(|_| Invite, api_route("POST members/invite", Value::Null))).await? {
             Response::Core(invitation) => Some(invitation),
             Response::Http(created) => {
-                read_invitation(&text_in(&created, "invitation")?).map(|(_, invitation)| invitation)
+                read_invitation(&string_field(&created, "invitation")?).map(|(_, invitation)| invitation)
             }
         };
     let invitation = invitation.ok_or_else(|| OperationError::Malformed("the invitation cannot be read".into()))?;
-    let credential = NODE_INVITATION.of("", invitation.id(&cx.snapshot().crypto)).with((invitation, cx.node));
+    let credential =
+        NODE_INVITATION.issued_to("", invitation.id(&cx.snapshot().crypto)).with_details((invitation, cx.node));
     // An invitation from an older member does not depend on its creator.
     if !cx.has_older_member() {
-        cx.issue(credential.ends_with([database()]).ends_with(admin.delegation()).lasts(HOUR_S));
+        cx.record_issued(
+            credential.ends_with([database_scope()]).ends_with(admin.invitation_scopes()).with_lifetime(HOUR_S),
+        );
     }
     Ok(())
 }
 
-async fn join(cx: &Client, (invitation, inviter): &(Invitation, usize)) -> Outcome {
+async fn join_cluster(cx: &Client, (invitation, inviter): &(Invitation, usize)) -> Outcome {
     if *inviter != cx.node {
         return Err(OperationError::Inconclusive("another node created the invitation".into()));
     }
     let node = cx.snapshot();
     let (key, newcomer) = (invitation.key(&node.crypto), IdentityKeys::generate(&node.crypto));
-    let mut node = testkit::peer(&newcomer, &testkit::config(&node.view.config.cluster, "newcomer", "https"));
+    let mut node = testkit::peer_info(&newcomer, &testkit::config(&node.view.config.cluster, "newcomer", "https"));
     node.terms.inviter = Some(invitation.fingerprint);
     let (by_invitation, by_newcomer) = (key.sign(&join_message(&node)), newcomer.signer().sign(&join_message(&node)));
-    cx.decide(Join { node, invitation: key.public(), by_invitation, by_newcomer }).await
+    cx.try_execute(Join { node, invitation: key.public(), by_invitation, by_newcomer }).await
 }
 
 async fn revoke_invitation(cx: &Client) -> Outcome {
-    let (admin, invitation) = (cx.admin().await?, cx.any_of(&NODE_INVITATION)?);
+    let (admin, invitation) = (cx.admin().await?, cx.pick_of_type(&NODE_INVITATION)?);
     let (id, request) = (invitation.secret.clone(), admin.request().revokes([invitation.scope()]));
-    let route = api(format!("DELETE members/invitations/{id}"), Value::Null);
-    request.send(admin.change(RevokeNodeInvitation { id }, route)).await
+    let route = api_route(format!("DELETE members/invitations/{id}"), Value::Null);
+    request.send(admin.send_change(RevokeNodeInvitation { id }, route)).await
 }

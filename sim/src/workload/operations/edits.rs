@@ -1,9 +1,10 @@
-//! Administrators edit single fields and list elements, and a pipeline applies files that never change.
+//! Workload operations in which administrators edit single fields and list elements, and a pipeline applies a fixed
+//! configuration.
 
 use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutItem, RemoveItem, SetPolicies};
 use symbolon_core::state::{self, ObjectKind, View};
 
-use self::Target::{App, Group, Plain, Policies, Section, User};
+use self::EditedObject::{App, Group, Plain, Policies, Section, User};
 use super::admin::Admin;
 use super::provisioning::PlannedApply;
 use super::*;
@@ -11,33 +12,39 @@ use crate::scripts::apps::collection;
 use crate::workload::fields::Field;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("edit-app", 1, "CALLER edits APP", |cx| Box::pin(edit(cx, App(cx.app)))).apps(EDITED_APPS),
-    operation("edit-user", 1, "CALLER edits USER", |cx| Box::pin(edit(cx, User(cx.user)))).users(EDITED_USERS),
-    operation("edit-policies", 1, "CALLER edits the policies", |cx| Box::pin(edit(cx, Policies))),
-    operation("edit-group", 1, "CALLER adds, edits or deletes a group", |cx| Box::pin(edit(cx, Group))),
-    operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| Box::pin(edit(cx, ISSUER))),
-    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| Box::pin(edit(cx, RULE))),
-    operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit(cx, SCOPE))),
-    operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit(cx, PAGES))),
-    operation("edit-provider", 1, "CALLER adds, edits or removes a provider", |cx| Box::pin(edit(cx, PROVIDER))),
-    operation("edit-role", 1, "CALLER promotes or demotes USER", |cx| Box::pin(edit_role(cx))).users(EDITED_USERS),
+    operation("edit-app", 1, "CALLER edits APP", |cx| Box::pin(edit_object(cx, App(cx.app)))).for_apps(EDITED_APPS),
+    operation("edit-user", 1, "CALLER edits USER", |cx| Box::pin(edit_object(cx, User(cx.user))))
+        .for_users(EDITED_USERS),
+    operation("edit-policies", 1, "CALLER edits the policies", |cx| Box::pin(edit_object(cx, Policies))),
+    operation("edit-group", 1, "CALLER adds, edits or deletes a group", |cx| Box::pin(edit_object(cx, Group))),
+    operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| {
+        Box::pin(edit_object(cx, ISSUER))
+    }),
+    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| Box::pin(edit_object(cx, RULE))),
+    operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit_object(cx, SCOPE))),
+    operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit_object(cx, PAGES))),
+    operation("edit-provider", 1, "CALLER adds, edits or removes a provider", |cx| {
+        Box::pin(edit_object(cx, PROVIDER))
+    }),
+    operation("edit-role", 1, "CALLER promotes or demotes USER", |cx| Box::pin(edit_role(cx)))
+        .for_users(EDITED_USERS),
     operation("apply-app", 1, "CALLER applies the file for APP", |cx| Box::pin(apply(cx, App(cx.app))))
-        .apps(EDITED_APPS),
+        .for_apps(EDITED_APPS),
     operation("apply-admin", 1, "CALLER applies a file with USER in admins", |cx| Box::pin(apply(cx, User(cx.user))))
-        .users(EDITED_USERS),
+        .for_users(EDITED_USERS),
     operation("apply-policies", 1, "CALLER applies the file of policies", |cx| Box::pin(apply(cx, Policies))),
 ];
 
-const ISSUER: Target = Plain("trusted_issuers", "builds");
-const RULE: Target = Plain("exchange_rules", "gateway");
-const SCOPE: Target = Plain("scopes", "print");
-pub(super) const PAGES: Target = Section("pages");
-const PROVIDER: Target = Section("upstream.work");
+const ISSUER: EditedObject = Plain("trusted_issuers", "builds");
+const RULE: EditedObject = Plain("exchange_rules", "gateway");
+const SCOPE: EditedObject = Plain("scopes", "print");
+pub(super) const PAGES: EditedObject = Section("pages");
+const PROVIDER: EditedObject = Section("upstream.work");
 const MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = helpers"];
 const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Target {
+pub(super) enum EditedObject {
     App(&'static str),
     User(&'static str),
     Policies,
@@ -47,7 +54,7 @@ pub(super) enum Target {
     Plain(&'static str, &'static str),
 }
 
-/// How an edit makes a field differ from [`Target::original`]. The next edit of the field reverts that.
+/// How an edit makes a field differ from [`EditedObject::original`]. The next edit of the field reverts that.
 #[derive(Clone)]
 pub(super) enum Difference {
     /// A value that is neither stricter nor laxer.
@@ -58,7 +65,7 @@ pub(super) enum Difference {
     Without(&'static str),
 }
 
-impl Target {
+impl EditedObject {
     pub fn name(self) -> &'static str {
         match self {
             App(name) | User(name) | Section(name) | Plain(_, name) => name,
@@ -71,7 +78,7 @@ impl Target {
     pub fn original(self) -> Value {
         match self {
             App(app) => {
-                let mut fields = apps::profile(app);
+                let mut fields = apps::app_profile(app);
                 (fields["redirect_uris"], fields["for"]) = (json!(URLS), json!("everyone"));
                 fields
             }
@@ -159,38 +166,40 @@ impl Target {
                 format!("the {title} of {object} is {value}")
             }
         });
-        let read = move |view: &View| self.read(view).map(|fields| difference.is_in(&fields[key]));
+        let read = move |view: &View| self.read(view).map(|fields| difference.is_present_in(&fields[key]));
         Field { object, fact, stricter, read: Arc::new(read) }
     }
 
     /// The fields for one key: several if it is a list.
-    pub fn fields_of(self, key: &'static str) -> impl Iterator<Item = Field> {
+    pub fn fields_for_key(self, key: &'static str) -> impl Iterator<Item = Field> {
         self.differences().into_iter().filter(move |it| it.0 == key).map(move |it| self.field(key, it.1))
     }
 
     async fn patch(self, admin: &Admin<'_>, fields: Value) -> Outcome {
         let (name, body) = (self.name().to_owned(), fields.clone());
-        let route = |prefix: &str| api(format!("{prefix}/{}", self.name()), body);
+        let route = |prefix: &str| api_route(format!("{prefix}/{}", self.name()), body);
         match self {
-            App(_) => admin.change(EditClient { id: name, profile: fields }, route("PATCH clients")).await,
-            User(_) => admin.change(EditUser { name, profile: fields, password: None }, route("PATCH users")).await,
-            Section(name) => sections::patch(admin, name, fields).await,
-            Group => admin.change(EditGroup { name, fields }, route("PUT groups")).await,
+            App(_) => admin.send_change(EditClient { id: name, profile: fields }, route("PATCH clients")).await,
+            User(_) => {
+                admin.send_change(EditUser { name, profile: fields, password: None }, route("PATCH users")).await
+            }
+            Section(name) => sections::patch_section(admin, name, fields).await,
+            Group => admin.send_change(EditGroup { name, fields }, route("PUT groups")).await,
             Plain(kind, _) => {
                 admin
-                    .change(PutItem { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
+                    .send_change(PutItem { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
                     .await
             }
             Policies => {
-                let route = api("PATCH settings/policies", json!({ "values": fields }));
-                admin.change(SetPolicies { values: fields, replaces: false, author: None }, route).await
+                let route = api_route("PATCH settings/policies", json!({ "values": fields }));
+                admin.send_change(SetPolicies { values: fields, replaces: false, author: None }, route).await
             }
         }
     }
 }
 
 impl Difference {
-    pub fn is_in(&self, shown: &Value) -> bool {
+    pub fn is_present_in(&self, shown: &Value) -> bool {
         match (self, shown) {
             (Difference::Without(item), Value::Array(items)) => !items.contains(&json!(item)),
             (Difference::Without(item), _) => shown.get(item).is_none(),
@@ -199,8 +208,8 @@ impl Difference {
     }
 
     /// The patch that makes this difference, or reverts it.
-    pub fn toggle(&self, shown: &Value, original: &Value) -> Value {
-        let reverts = self.is_in(shown);
+    pub fn toggle_patch(&self, shown: &Value, original: &Value) -> Value {
+        let reverts = self.is_present_in(shown);
         match (self, shown) {
             (Difference::Without(item), Value::Array(items)) => {
                 items.iter().filter(|it| it != item).cloned().chain(reverts.then(|| json!(item))).collect()
@@ -214,44 +223,46 @@ impl Difference {
 
 impl Request<'_> {
     /// Declares that the request may set any field of an object.
-    pub(super) fn may_edit(self, target: Target) -> Self {
+    pub(super) fn may_edit(self, target: EditedObject) -> Self {
         let facts = target.differences().into_iter().map(|(key, difference)| target.field(key, difference).fact);
         facts.fold(self, |request, fact| request.sets(fact, None))
     }
 }
 
-async fn edit(cx: &Client, target: Target) -> Outcome {
-    let (deletes, (key, difference)) = (cx.once_in(5), cx.one_of(&target.differences()));
+async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
+    let (deletes, (key, difference)) = (cx.one_in(5), cx.choose(&target.differences()));
     let (admin, shown) = (cx.admin().await?, target.read(&cx.snapshot().view));
     let is_created_by_edit = matches!(target, Group | Plain(..) | PROVIDER);
     if is_created_by_edit && (deletes || shown.is_none()) {
         return add_or_delete(&admin, target, shown.is_none()).await;
     }
     let shown = shown.ok_or_else(|| OperationError::Skipped(format!("{} does not exist", target.name())))?;
-    let patch = json!({ key: difference.toggle(&shown[key], &target.original()[key]) });
-    let value = !difference.is_in(&shown[key]);
+    let patch = json!({ key: difference.toggle_patch(&shown[key], &target.original()[key]) });
+    let value = !difference.is_present_in(&shown[key]);
     let mut request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
     if is_created_by_edit {
         request = request.sets(is_restated(exists(target.name()).name()), true);
     }
     // The patch replaces a whole list.
     for (_, element) in target.differences().into_iter().filter(|it| it.0 == key && patch[key].is_array()) {
-        let value = element.is_in(&patch[key]);
+        let value = element.is_present_in(&patch[key]);
         request = request.sets(is_restated(target.field(key, element).fact.name()), value);
     }
     request.edits(target.field(key, difference), value).send(target.patch(&admin, patch)).await
 }
 
-async fn add_or_delete(admin: &Admin<'_>, target: Target, adds: bool) -> Outcome {
+async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> Outcome {
     let (object, read) = (target.name(), Arc::new(move |view: &View| Some(target.read(view).is_some())));
     let request = admin.request().edits(Field { object, fact: exists(object), stricter: Some(false), read }, adds);
-    let route = |kind| api(format!("DELETE {kind}/{object}"), Value::Null);
+    let route = |kind| api_route(format!("DELETE {kind}/{object}"), Value::Null);
     let send = async {
         match target {
             _ if adds => target.patch(admin, target.original()).await,
-            Plain(kind, id) => admin.change(RemoveItem { kind: collection(kind), id: id.into() }, route(kind)).await,
+            Plain(kind, id) => {
+                admin.send_change(RemoveItem { kind: collection(kind), id: id.into() }, route(kind)).await
+            }
             Section(name) => sections::remove(admin, name).await,
-            _ => admin.change(DeleteGroup { name: object.into() }, route("groups")).await,
+            _ => admin.send_change(DeleteGroup { name: object.into() }, route("groups")).await,
         }
     };
     request.send(send).await
@@ -266,8 +277,8 @@ async fn edit_role(cx: &Client) -> Outcome {
 }
 
 /// The first run, and one that adopts or overwrites, may set every field. Any other keeps the protective changes.
-async fn apply(cx: &Client, target: Target) -> Outcome {
-    let (overwrite, admin, name) = (cx.once_in(6), cx.admin().await?, target.name());
+async fn apply(cx: &Client, target: EditedObject) -> Outcome {
+    let (overwrite, admin, name) = (cx.one_in(6), cx.admin().await?, target.name());
     let (kind, mut facts) = match target {
         App(app) => {
             let denials = USERS.iter().map(|user| is_denied(user, app));

@@ -1,9 +1,9 @@
-//! Email addresses, the links that are sent to them, and a mail server that fails.
+//! Workload operations for email: address changes, mailed links, and mail server outages.
 
 use symbolon_core::admin::EditUser;
 use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, RequestEmailChange};
 
-use super::edits::Target;
+use super::edits::EditedObject;
 use super::general_settings::forbids_address_changes;
 use super::links::LINK;
 use super::*;
@@ -15,20 +15,22 @@ const RETRY_MS: u64 = 61_000;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("set-address", 1, "CALLER sets USER's email address", |cx| Box::pin(set_address(cx)))
-        .users(LOCAL_USERS),
+        .for_users(LOCAL_USERS),
     operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_change(cx)))
         .routine()
-        .users(LOCAL_USERS),
-    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm(cx)))
+        .for_users(LOCAL_USERS),
+    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm_address(cx)))
         .after(&["change-address"]),
-    operation("forget-password", 2, "USER requests a reset link", |cx| Box::pin(forget_password(cx)))
+    operation("forget-password", 2, "USER requests a reset link", |cx| Box::pin(use_forgot_password(cx)))
         .routine()
-        .users(LOCAL_USERS),
+        .for_users(LOCAL_USERS),
     Operation {
         duration_ms: OUTAGE_MS + RETRY_MS,
-        ..operation("mail-outage", 2, "the mail server fails while USER requests a link", |cx| Box::pin(outage(cx)))
-            .users(&["jan", "jana"])
-            .over_http()
+        ..operation("mail-outage", 2, "the mail server fails while USER requests a link", |cx| {
+            Box::pin(simulate_mail_outage(cx))
+        })
+        .for_users(&["jan", "jana"])
+        .over_http()
     },
 ];
 
@@ -37,36 +39,36 @@ static CONFIRMATION: CredentialType =
         Box::pin(async {
             match cx.is_http() {
                 true => cx.send(get(&format!("/ui/confirm-email/{}", it.secret))).await.map(drop),
-                false => cx.decide(ReadEmailLink { link: it.secret.clone().into() }).await.map(drop),
+                false => cx.try_execute(ReadEmailLink { link: it.secret.clone().into() }).await.map(drop),
             }
         })
     });
 
 /// The messages that arrive now for an address with this prefix.
-pub(super) async fn receive(cx: &Client, to: &str) -> String {
+pub(super) async fn receive_mail(cx: &Client, to: &str) -> String {
     cx.gateway().sleep(50).await;
-    let mails = cx.gateway().outside(cx.node).take_mails_to(to);
+    let mails = cx.gateway().external_services(cx.node).take_mails_to(to);
     mails.iter().map(|mail| format!("To: {}\nSubject: {}\n{}\n", mail.to, mail.subject, mail.text)).collect()
 }
 
 async fn mailed_link(cx: &Client, to: &str, path: &str) -> Outcome<String> {
-    let link = receive(cx, to).await.split_whitespace().rfind(|word| word.contains(path)).map(str::to_owned);
+    let link = receive_mail(cx, to).await.split_whitespace().rfind(|word| word.contains(path)).map(str::to_owned);
     link.ok_or_else(|| OperationError::Inconclusive("no email arrives".into()))
 }
 
 fn new_address(cx: &Client) -> String {
-    format!("{}@mail{}.example", cx.user, cx.serial())
+    format!("{}@mail{}.example", cx.user, cx.next_serial())
 }
 
 async fn set_address(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let profile = json!({ "email": new_address(cx), "email_verified": true });
-    let route = api(format!("PATCH users/{user}"), profile.clone());
+    let route = api_route(format!("PATCH users/{user}"), profile.clone());
     admin
         .request()
-        .may_edit(Target::User(user))
+        .may_edit(EditedObject::User(user))
         .replaces([address(user)])
-        .send(admin.change(EditUser { name: user.into(), profile, password: None }, route))
+        .send(admin.send_change(EditUser { name: user.into(), profile, password: None }, route))
         .await
 }
 
@@ -78,70 +80,71 @@ async fn request_change(cx: &Client) -> Outcome {
             return mailed_link(cx, &email, "/ui/confirm-email/").await;
         }
         Ok(cx
-            .decide(RequestEmailChange { session: cx.open(&session).await?, address: email })
+            .try_execute(RequestEmailChange { session: cx.open(&session).await?, address: email })
             .await?
             .link
             .address
             .to_string())
     };
-    let pending = Scope(format!("the requested address of {}", cx.user));
-    let url = cx.with(&session).needs(!forbids_address_changes()).replaces([pending.clone()]).send(send).await?;
-    cx.issue(
+    let pending = RevocationScope(format!("the requested address of {}", cx.user));
+    let url =
+        cx.request_with(&session).needs(!forbids_address_changes()).replaces([pending.clone()]).send(send).await?;
+    cx.record_issued(
         CONFIRMATION
-            .of(cx.user, last_segment(&url))
+            .issued_to(cx.user, last_segment(&url))
             .of_sign_in()
             .ends_with([pending, address(cx.user)])
-            .needs(!forbids_address_changes())
-            .lasts(DAY_S),
+            .requires(!forbids_address_changes())
+            .with_lifetime(DAY_S),
     );
     Ok(())
 }
 
-async fn confirm(cx: &Client) -> Outcome {
-    let link = cx.any_of(&CONFIRMATION)?;
+async fn confirm_address(cx: &Client) -> Outcome {
+    let link = cx.pick_of_type(&CONFIRMATION)?;
     let send = async {
         if !cx.is_http() {
             return cx
-                .decide(ConfirmEmailChange { link: link.secret.clone().into(), user: link.user.into() })
+                .try_execute(ConfirmEmailChange { link: link.secret.clone().into(), user: link.user.into() })
                 .await
                 .map(drop);
         }
         let page = cx.send(get(&format!("/ui/confirm-email/{}", link.secret))).await?;
         cx.send(page.form("/ui/confirm-email")?.submit("/ui/confirm-email", &[])).await.map(drop)
     };
-    cx.with(&link).may_edit(Target::User(link.user)).replaces([address(link.user)]).send(send).await
+    cx.request_with(&link).may_edit(EditedObject::User(link.user)).replaces([address(link.user)]).send(send).await
 }
 
-async fn forget_password(cx: &Client) -> Outcome {
+async fn use_forgot_password(cx: &Client) -> Outcome {
     let (user, was_diverted) = (cx.user, sections::is_mail_diverted(cx));
     let send = async {
         if cx.is_http() {
-            cx.gateway().outside(cx.node).take_mails_to(&format!("{user}@"));
+            cx.gateway().external_services(cx.node).take_mails_to(&format!("{user}@"));
             cx.send(post_form("/ui/forgot-password", &[("username", user)])).await?;
             return mailed_link(cx, &format!("{user}@"), "/ui/link/").await;
         }
-        let mailed = cx.ask(ForgotPassword { typed: user.into() }).await?;
+        let mailed = cx.execute(ForgotPassword { typed: user.into() }).await?;
         mailed
             .map(|mailed| mailed.link.address.to_string())
             .ok_or_else(|| OperationError::Refused("no email is sent".into()))
     };
     let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
-    let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
+    let link = LINK.issued_to(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
     let link = Credential { is_limited: was_diverted && sections::is_mail_diverted(cx), ..link };
-    cx.issue(link.needs(!has_role(user, ADMINS)).lasts(DAY_S));
+    cx.record_issued(link.requires(!has_role(user, ADMINS)).with_lifetime(DAY_S));
     Ok(())
 }
 
 /// The queue is in memory, and this operation ends with it when the node stops.
-async fn outage(cx: &Client) -> Outcome {
-    let server = cx.gateway().outside(cx.node);
+async fn simulate_mail_outage(cx: &Client) -> Outcome {
+    let server = cx.gateway().external_services(cx.node);
     if server.mail_fault().is_some() {
         return Err(OperationError::Skipped("the mail server is already failing".into()));
     }
-    let fault = cx.one_of(&[MailFault::Unconfirmed, MailFault::Defers(cx.one_of(&["EHLO", "AUTH", "RCPT", "."]))]);
+    let fault = cx.choose(&[MailFault::Unconfirmed, MailFault::Defers(cx.choose(&["EHLO", "AUTH", "RCPT", "."]))]);
     *server.mail_fault() = Some(fault);
     let earlier = server.mail_attempts().clone();
-    let requested = forget_password(cx).await;
+    let requested = use_forgot_password(cx).await;
     cx.gateway().sleep(OUTAGE_MS).await;
     *server.mail_fault() = None;
     let attempts = |of: &_, all: &[_]| all.iter().filter(|it| Arc::ptr_eq(it, of)).count();
@@ -156,5 +159,5 @@ async fn outage(cx: &Client) -> Outcome {
         }
         MailFault::Unconfirmed => verify(counts.all(|count| count == 1), "an unconfirmed email is sent again")?,
     }
-    tolerate(requested)
+    ignore_refusal(requested)
 }

@@ -1,4 +1,4 @@
-//! Second factors, passkeys, trusted browsers, and the policy that requires two factors.
+//! Workload operations for second factors, passkeys, trusted browsers and the two-factor policy.
 
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::{ResetFactors, SetPolicies};
@@ -11,27 +11,27 @@ use crate::scripts::passkeys::Ceremony;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-authenticator", 2, "USER sets up an authenticator app", |cx| Box::pin(add_authenticator(cx)))
-        .users(USERS),
-    operation("use-passkey", 2, "USER adds or uses a passkey", |cx| Box::pin(use_passkey(cx))).users(LOCAL_USERS),
-    operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset(cx)))
+        .for_users(USERS),
+    operation("use-passkey", 2, "USER adds or uses a passkey", |cx| Box::pin(use_passkey(cx))).for_users(LOCAL_USERS),
+    operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset_factors(cx)))
         .after(&["add-authenticator"])
-        .users(USERS),
+        .for_users(USERS),
     operation("set-policy", 1, "CALLER changes the two-factor policy", |cx| Box::pin(set_policy(cx))),
 ];
 
 static TICKET: CredentialType = CredentialType::new("unfinished sign-in", CredentialKind::SignInTicket, |cx, it| {
-    Box::pin(async { cx.decide(ReadTicket { ticket: it.secret.clone().into() }).await.map(drop) })
+    Box::pin(async { cx.try_execute(ReadTicket { ticket: it.secret.clone().into() }).await.map(drop) })
 })
 .probe_only();
 
 pub(super) static TRUSTED_BROWSER: CredentialType =
     CredentialType::new("trusted browser", CredentialKind::TrustedBrowser, |cx, it| {
-        Box::pin(prove(cx, it.user, FactorProof::TrustedBrowser(it.secret.clone().into())))
+        Box::pin(present_factor(cx, it.user, FactorProof::TrustedBrowser(it.secret.clone().into())))
     })
     .probe_only();
 
 static RECOVERY_CODE: CredentialType = CredentialType::secret("recovery code", |cx, it| {
-    Box::pin(prove(cx, it.user, FactorProof::Code(it.secret.clone().into())))
+    Box::pin(present_factor(cx, it.user, FactorProof::Code(it.secret.clone().into())))
 })
 .probe_only();
 
@@ -39,15 +39,16 @@ static PASSKEY: CredentialType =
     CredentialType::secret("passkey", |cx, it| Box::pin(async { assert_passkey(cx, it).await.map(drop) }))
         .probe_only();
 
-async fn prove(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
+async fn present_factor(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
     let demand = DemandSecondFactor { session: cx.assume_session(user)?.session, is_permitted: false };
-    cx.decide(VerifySecondFactor { ticket: cx.decide(demand).await?.0, proof }).await.map(drop)
+    cx.try_execute(VerifySecondFactor { ticket: cx.try_execute(demand).await?.0, proof }).await.map(drop)
 }
 
 /// Completes a sign-in with a recovery code, since an authenticator app has only one code for every 30 seconds.
 pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
-    let ticket = cx.issue(TICKET.of(user, ticket).of_sign_in().needs(UNKNOWN).lasts(15 * MINUTE_S));
-    let (code, trusts) = (cx.usable(&RECOVERY_CODE, user)?, !cx.once_in(3));
+    let ticket =
+        cx.record_issued(TICKET.issued_to(user, ticket).of_sign_in().requires(UNKNOWN).with_lifetime(15 * MINUTE_S));
+    let (code, trusts) = (cx.latest_usable(&RECOVERY_CODE, user)?, !cx.one_in(3));
     let send = async {
         if cx.is_http() {
             let form = post_form(
@@ -56,19 +57,27 @@ pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str)
             );
             let page =
                 cx.send(HttpRequest { cookie: Some(format!("symbolon_ticket={}", ticket.secret)), ..form }).await?;
-            let session =
-                page.cookie("symbolon_session").ok_or_else(|| OperationError::Inconclusive(page.outline()))?;
+            let session = page
+                .cookie("symbolon_session")
+                .ok_or_else(|| OperationError::Inconclusive(page.redacted_summary()))?;
             return Ok((session, page.cookie("symbolon_trusted")));
         }
         let proof = FactorProof::Code(code.secret.clone().into());
-        let session = cx.decide(VerifySecondFactor { ticket: ticket.secret.clone().into(), proof }).await?.cookie;
-        let trusted = cx.ask(TrustBrowser { user: user.into() }).await?.filter(|_| trusts);
+        let session =
+            cx.try_execute(VerifySecondFactor { ticket: ticket.secret.clone().into(), proof }).await?.cookie;
+        let trusted = cx.execute(TrustBrowser { user: user.into() }).await?.filter(|_| trusts);
         Ok((session.to_string(), trusted.as_deref().cloned()))
     };
-    cx.spend(&code);
-    let (cookie, trusted) = cx.with(&code).revokes([code.scope()]).send(send).await?;
+    cx.mark_spent(&code);
+    let (cookie, trusted) = cx.request_with(&code).revokes([code.scope()]).send(send).await?;
     if let Some(trusted) = trusted {
-        cx.issue(TRUSTED_BROWSER.of(user, trusted).of_sign_in().needs(has_factor(user) | UNKNOWN).lasts(30 * DAY_S));
+        cx.record_issued(
+            TRUSTED_BROWSER
+                .issued_to(user, trusted)
+                .of_sign_in()
+                .requires(has_factor(user) | UNKNOWN)
+                .with_lifetime(30 * DAY_S),
+        );
     }
     Ok(cx.issue_session(user, &cookie, &Browser::default(), true))
 }
@@ -84,76 +93,79 @@ async fn add_authenticator(cx: &Client) -> Outcome {
                 cx.browse(&session, post_form("/ui/account/authenticator", &[])).await?,
                 "/ui/account/authenticator/confirm",
             );
-            let form = page.form(action)?.submit(action, &[("code", &code(&page.between("<code>", "</code>")?)?)]);
-            let codes = cx.browse(&session, form).await?.between("<pre id=\"codes\">", "</pre>").unwrap_or_default();
+            let form =
+                page.form(action)?.submit(action, &[("code", &code(&page.text_between("<code>", "</code>")?)?)]);
+            let codes =
+                cx.browse(&session, form).await?.text_between("<pre id=\"codes\">", "</pre>").unwrap_or_default();
             return Ok(codes.lines().map(|code| code.to_owned().into()).collect());
         }
         let session = cx.open(&session).await?;
-        let started = cx.decide(SetUpAuthenticator { session: session.clone() }).await?;
-        cx.decide(ConfirmAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
+        let started = cx.try_execute(SetUpAuthenticator { session: session.clone() }).await?;
+        cx.try_execute(ConfirmAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
     };
     // A first factor does not end the links that the user created.
     let links = (cx.expects(has_factor(user)) != Some(false)).then(|| created_links(user));
-    let request = cx.with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
+    let request = cx.request_with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
     for code in request.may_revoke([recovery_codes(user)]).send(send).await?.iter().take(6) {
         let scopes = [identity(user), factors(user), account_factors(cx), recovery_codes(user)];
-        cx.issue(RECOVERY_CODE.of(user, code.as_str()).ends_with(scopes).needs(is_active(user)));
+        cx.record_issued(RECOVERY_CODE.issued_to(user, code.as_str()).ends_with(scopes).requires(is_active(user)));
     }
     Ok(())
 }
 
 /// The factors of the account that has the user's name on this node. Another node may have another account.
-fn account_factors(cx: &Client) -> Scope {
+fn account_factors(cx: &Client) -> RevocationScope {
     factors(&format!("{:?}", cx.snapshot().view.user(cx.user).map(|user| user.sub)))
 }
 
-fn recovery_codes(user: &str) -> Scope {
-    Scope(format!("the recovery codes of {user}"))
+fn recovery_codes(user: &str) -> RevocationScope {
+    RevocationScope(format!("the recovery codes of {user}"))
 }
 
 async fn assert_passkey(cx: &Client, passkey: &Credential) -> Outcome<IssuedSession> {
-    let options = cx.decide(BeginPasskeyLogin { browser: "browser".to_owned().into() }).await?;
-    cx.decide(Ceremony::new(*passkey.details(), &options, "browser").log_in()).await
+    let options = cx.try_execute(BeginPasskeyLogin { browser: "browser".to_owned().into() }).await?;
+    cx.try_execute(Ceremony::new(*passkey.details(), &options, "browser").login_request()).await
 }
 
 async fn use_passkey(cx: &Client) -> Outcome {
-    if let Ok(passkey) = cx.usable(&PASSKEY, cx.user) {
-        let logged_in = cx.with(&passkey).send(assert_passkey(cx, &passkey)).await?;
+    if let Ok(passkey) = cx.latest_usable(&PASSKEY, cx.user) {
+        let logged_in = cx.request_with(&passkey).send(assert_passkey(cx, &passkey)).await?;
         cx.issue_session(cx.user, &logged_in.cookie, &Browser::default(), true);
         return Ok(());
     }
-    let (session, key) = (cx.session_of(cx.user).await?, Key(cx.serial() as usize));
+    let (session, key) = (cx.session_of(cx.user).await?, Key(cx.next_serial() as usize));
     let send = async {
         let session = cx.open(&session).await?;
-        let options = cx.decide(BeginPasskeyRegistration { session: session.clone() }).await?;
-        let answer = Ceremony::new(key, &options, "").registration().answer();
-        cx.decide(AddPasskey { session, name: String::new(), answer }).await
+        let options = cx.try_execute(BeginPasskeyRegistration { session: session.clone() }).await?;
+        let answer = Ceremony::new(key, &options, "").for_registration().response();
+        cx.try_execute(AddPasskey { session, name: String::new(), answer }).await
     };
-    cx.with(&session).send(send).await?;
-    cx.issue(
+    cx.request_with(&session).send(send).await?;
+    cx.record_issued(
         PASSKEY
-            .of(cx.user, "")
-            .with(key)
+            .issued_to(cx.user, "")
+            .with_details(key)
             .ends_with([identity(cx.user), factors(cx.user), account_factors(cx)])
-            .needs(is_active(cx.user)),
+            .requires(is_active(cx.user)),
     );
     Ok(())
 }
 
-async fn reset(cx: &Client) -> Outcome {
+async fn reset_factors(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api(format!("DELETE users/{user}/factors"), Value::Null).or_page(format!("people/{user}/factors"));
+    let route =
+        api_route(format!("DELETE users/{user}/factors"), Value::Null).or_page(format!("people/{user}/factors"));
     // An older member's reset does not cover concurrent changes of the factors.
-    let request = admin.request().revokes(signed_out(user));
+    let request = admin.request().revokes(sign_out_scopes(user));
     let request = match cx.has_older_member() {
         true => request.sets(has_factor(user), None).renews(factors(user)),
         false => request.sets(has_factor(user), false).replaces([factors(user)]).revokes([account_factors(cx)]),
     };
-    request.send(admin.change(ResetFactors { name: user.into() }, route)).await
+    request.send(admin.send_change(ResetFactors { name: user.into() }, route)).await
 }
 
 async fn set_policy(cx: &Client) -> Outcome {
-    save_policies(&cx.admin().await?, cx.toggled(staff_policy()), cx.once_in(4)).await
+    save_policies(&cx.admin().await?, cx.toggled_value(staff_policy()), cx.one_in(4)).await
 }
 
 pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for_roles: bool) -> Outcome {
@@ -162,12 +174,12 @@ pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for
         "two_factor_groups": Vec::from_iter(for_staff.then_some(STAFF)),
         "suspend_app_passwords": true,
     });
-    let route = api("PATCH settings/policies", json!({ "values": values }));
+    let route = api_route("PATCH settings/policies", json!({ "values": values }));
     let request = admin.request().sets(staff_policy(), for_staff).sets(role_policy(), for_roles);
     let question = SetPolicies { values, replaces: false, author: None };
     request
         .sets(suspends_app_passwords(), true)
         .sets(is_edited("policies"), true)
-        .send(admin.change(question, route))
+        .send(admin.send_change(question, route))
         .await
 }

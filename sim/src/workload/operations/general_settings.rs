@@ -1,4 +1,5 @@
-//! Administrators restrict profile changes, and set lifetimes and the audit log's retention.
+//! Workload operations in which administrators restrict profile changes, and set lifetimes and the audit log's
+//! retention.
 
 use symbolon_core::state::{TokenGrant, TokenRole};
 
@@ -27,16 +28,16 @@ fn require_current_members(cx: &Client) -> Outcome {
 
 async fn restrict_addresses(cx: &Client) -> Outcome {
     require_current_members(cx)?;
-    let (admin, forbids) = (cx.admin().await?, cx.toggled(forbids_address_changes()));
-    let save = sections::patch(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
+    let (admin, forbids) = (cx.admin().await?, cx.toggled_value(forbids_address_changes()));
+    let save = sections::patch_section(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
     admin.request().sets(forbids_address_changes(), forbids).send(save).await
 }
 
 /// The shortest and the longest lifetime alternate, so that revocations meet sessions from another setting.
 async fn set_lifetime(cx: &Client) -> Outcome {
     require_current_members(cx)?;
-    let (admin, lifetime_s) = (cx.admin().await?, cx.one_of(&[HOUR_S, 29 * DAY_S]));
-    let save = sections::patch(&admin, "lifetimes", json!({ "session_minutes": lifetime_s / MINUTE_S }));
+    let (admin, lifetime_s) = (cx.admin().await?, cx.choose(&[HOUR_S, 29 * DAY_S]));
+    let save = sections::patch_section(&admin, "lifetimes", json!({ "session_minutes": lifetime_s / MINUTE_S }));
     admin.request().sets(is_edited("lifetimes"), true).send(save).await?;
     // Another change may have arrived in the meantime.
     let shown = sections::read(&cx.snapshot().view, "lifetimes").and_then(|it| it["session_minutes"].as_u64());
@@ -49,6 +50,6 @@ async fn shorten_retention(cx: &Client) -> Outcome {
     let operator = Admin { cx, credential: None };
     let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
     let admin = Admin { cx, credential: Some(token) };
-    let save = sections::patch(&admin, "audit", json!({ "retention_days": 30 }));
-    tolerate(admin.request().privileged_if(true.into()).send(save).await)
+    let save = sections::patch_section(&admin, "audit", json!({ "retention_days": 30 }));
+    ignore_refusal(admin.request().privileged_if(true.into()).send(save).await)
 }

@@ -1,4 +1,4 @@
-//! Administrators create and revoke reusable invitations, and visitors use them.
+//! Workload operations in which administrators create and revoke reusable invitations, and visitors use them.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))).routine(),
-    operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke(cx)))
+    operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke_invitation(cx)))
         .after(&["add-invitation"]),
-    operation("use-invitation", 1, "a visitor joins as USER or under a new name", |cx| Box::pin(join(cx)))
+    operation("use-invitation", 1, "a visitor joins as USER or under a new name", |cx| Box::pin(sign_up(cx)))
         .after(&["add-invitation", "delete-user"])
-        .users(&["jan", "jana"]),
+        .for_users(&["jan", "jana"]),
 ];
 
 /// Its details are its ID.
@@ -21,52 +21,66 @@ static INVITATION: CredentialType = CredentialType::new("invitation", Credential
     Box::pin(async {
         match cx.is_http() {
             true => cx.send(get(&format!("/ui/join/{}", it.secret))).await.map(drop),
-            false => cx.decide(ReadInvitation { secret: it.secret.clone().into() }).await,
+            false => cx.try_execute(ReadInvitation { secret: it.secret.clone().into() }).await,
         }
     })
 });
 
 async fn create(cx: &Client) -> Outcome {
-    let (admin, lifetime) = (cx.admin().await?, Duration::from_secs(cx.one_of(&[1, 28, 28]) * DAY_S));
+    let (admin, lifetime) = (cx.admin().await?, Duration::from_secs(cx.choose(&[1, 28, 28]) * DAY_S));
     let question =
         |creator| CreateInvitation { description: String::new(), lifetime, max_uses: 1, groups: [].into(), creator };
-    let route = api("POST invitations", json!({ "expires_in_s": lifetime.as_secs(), "max_uses": 1 }));
+    let route = api_route("POST invitations", json!({ "expires_in_s": lifetime.as_secs(), "max_uses": 1 }));
     let (id, url) = match admin.request().send(admin.call(question, route)).await? {
         Response::Core(created) => (created.id, created.link.to_string()),
-        Response::Http(created) => (text_in(&created, "id")?, text_in(&created, "link")?),
+        Response::Http(created) => (string_field(&created, "id")?, string_field(&created, "link")?),
     };
-    let invitation =
-        INVITATION.of("", last_segment(&url)).with(id).ends_with([cluster()]).ends_with(admin.authorship());
-    cx.issue(invitation.needs(admin.is_permitted(false.into())).lasts(lifetime.as_secs()));
+    let invitation = INVITATION
+        .issued_to("", last_segment(&url))
+        .with_details(id)
+        .ends_with([cluster_scope()])
+        .ends_with(admin.link_scopes());
+    cx.record_issued(invitation.requires(admin.is_permitted(false.into())).with_lifetime(lifetime.as_secs()));
     Ok(())
 }
 
-async fn revoke(cx: &Client) -> Outcome {
-    let (admin, invitation) = (cx.admin().await?, cx.any_of(&INVITATION)?);
+async fn revoke_invitation(cx: &Client) -> Outcome {
+    let (admin, invitation) = (cx.admin().await?, cx.pick_of_type(&INVITATION)?);
     let id: &String = invitation.details();
-    let route = api(format!("DELETE invitations/{id}"), Value::Null).or_page(format!("invitations/{id}/revoke"));
-    admin.request().revokes([invitation.scope()]).send(admin.change(RevokeInvitation { id: id.clone() }, route)).await
+    let route =
+        api_route(format!("DELETE invitations/{id}"), Value::Null).or_page(format!("invitations/{id}/revoke"));
+    admin
+        .request()
+        .revokes([invitation.scope()])
+        .send(admin.send_change(RevokeInvitation { id: id.clone() }, route))
+        .await
 }
 
-async fn join(cx: &Client) -> Outcome {
-    let (invitation, password) = (cx.any_of(&INVITATION)?, cx.new_password());
+async fn sign_up(cx: &Client) -> Outcome {
+    let (invitation, password) = (cx.pick_of_type(&INVITATION)?, cx.new_password());
     // A name of the population is refused unless its user has never existed.
-    let unused = format!("x{}x", cx.serial());
-    let user = if cx.once_in(4) { cx.user } else { unused.as_str() };
+    let unused = format!("x{}x", cx.next_serial());
+    let user = if cx.one_in(4) { cx.user } else { unused.as_str() };
     let send = async {
         if cx.is_http() {
             let fields = [("username", user), ("name", user), ("password", &password)];
             return cx.send(post_form(&format!("/ui/join/{}", invitation.secret), &fields)).await.map(drop);
         }
         let (secret, password) = (invitation.secret.clone().into(), password.clone().into());
-        cx.decide(UseInvitation { secret, username: user.into(), name: user.into(), email: String::new(), password })
-            .await
-            .map(drop)
+        cx.try_execute(UseInvitation {
+            secret,
+            username: user.into(),
+            name: user.into(),
+            email: String::new(),
+            password,
+        })
+        .await
+        .map(drop)
     };
     if user != cx.user {
-        return cx.with(&invitation).revokes([invitation.scope()]).send(send).await;
+        return cx.request_with(&invitation).revokes([invitation.scope()]).send(send).await;
     }
-    cx.with(&invitation)
+    cx.request_with(&invitation)
         .needs(!exists(user))
         .creates_user(user, &[])
         .revokes([invitation.scope()])

@@ -1,4 +1,4 @@
-//! An LDAP app checks passwords and lists users, and keeps its connections open.
+//! Workload operations in which an LDAP app checks passwords and lists users over long-lived connections.
 
 use ldap3_proto::proto::*;
 use symbolon_core::apps::ldap::{Bind, Binding, ConfirmBind, Dn};
@@ -12,11 +12,11 @@ use crate::scripts::http::ldap::{self, send_once, user_dn};
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx)))
         .routine()
-        .users(USERS)
-        .apps(&[MAIL]),
+        .for_users(USERS)
+        .for_apps(&[MAIL]),
     operation("ldap-search", 3, "APP lists its users over LDAP", |cx| Box::pin(list_users(cx)))
         .routine()
-        .apps(&[MAIL])
+        .for_apps(&[MAIL])
         .over_http(),
 ];
 
@@ -30,8 +30,9 @@ const FILTERS: [&str; 6] = [
     "(|(memberOf=\"cn=staff,ou=groups,dc=mail,dc=symbolon\")(!(memberOf=\"cn=staff,ou=groups,dc=mail,dc=symbolon\")))",
 ];
 
-static CONNECTION: CredentialType =
-    CredentialType::new("LDAP connection", CredentialKind::LdapBinding, |cx, it| Box::pin(reuse(cx, it.details())));
+static CONNECTION: CredentialType = CredentialType::new("LDAP connection", CredentialKind::LdapBinding, |cx, it| {
+    Box::pin(reuse_connection(cx, it.details()))
+});
 
 pub(super) enum BoundConnection {
     Core(Binding),
@@ -53,7 +54,7 @@ async fn send(connection: &LdapConnection, request: LdapMsg) -> Outcome<Vec<Stri
     }
 }
 
-fn search(filter: &str, attributes: &[&str]) -> Outcome<LdapMsg> {
+fn search_request(filter: &str, attributes: &[&str]) -> Outcome<LdapMsg> {
     let request = LdapSearchRequest {
         base: format!("dc={MAIL},dc=symbolon"),
         scope: LdapSearchScope::Subtree,
@@ -71,20 +72,20 @@ pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<BoundC
     let dn = user_dn(MAIL, credential.user);
     if cx.is_http() {
         let connection = cx.gateway().connect_ldap(cx.node);
-        return send(&connection, ldap::bind(dn, &credential.secret))
+        return send(&connection, ldap::bind_request(dn, &credential.secret))
             .await
             .map(|_| BoundConnection::Socket(connection, cx.node));
     }
     let bind = Bind { dn: Dn::parse(&dn).expect("a valid DN"), password: credential.secret.clone().into() };
-    cx.decide(ConfirmBind(cx.decide(bind).await?)).await.map(BoundConnection::Core)
+    cx.try_execute(ConfirmBind(cx.try_execute(bind).await?)).await.map(BoundConnection::Core)
 }
 
-async fn reuse(cx: &Client, bound: &BoundConnection) -> Outcome {
+async fn reuse_connection(cx: &Client, bound: &BoundConnection) -> Outcome {
     match bound {
         BoundConnection::Core(binding) => {
-            binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.stop())
+            binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.to_operation_error())
         }
-        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.once_in(2) => {
+        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.one_in(2) => {
             let request =
                 LdapMsg { msgid: 2, op: LdapOp::ExtendedRequest(LdapWhoamiRequest {}.into()), ctrl: Vec::new() };
             let replies =
@@ -92,39 +93,43 @@ async fn reuse(cx: &Client, bound: &BoundConnection) -> Outcome {
             let has_name = |op: &LdapOp| matches!(op, LdapOp::ExtendedResponse(it) if it.value.iter().any(|name| !name.is_empty()));
             refuse_unless(replies.iter().any(|reply| has_name(&reply.op)), "the connection is anonymous")
         }
-        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node => {
-            refuse_unless(!send(connection, search(FILTERS[0], &[])?).await?.is_empty(), "the user's entry is hidden")
-        }
+        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node => refuse_unless(
+            !send(connection, search_request(FILTERS[0], &[])?).await?.is_empty(),
+            "the user's entry is hidden",
+        ),
         BoundConnection::Socket(..) => Err(OperationError::Inconclusive("the connection is to another node".into())),
     }
 }
 
 async fn connect(cx: &Client) -> Outcome {
     let user = cx.user;
-    let (credential, condition) = match cx.usable(&APP_PASSWORD, user) {
+    let (credential, condition) = match cx.latest_usable(&APP_PASSWORD, user) {
         Ok(password) => (password.clone(), Condition::from(password.app == MAIL)),
-        Err(_) => (cx.usable(&PASSWORD, user)?, exists(MAIL) & !has_factor(user) & may_use(user, MAIL, false)),
+        Err(_) => (cx.latest_usable(&PASSWORD, user)?, exists(MAIL) & !has_factor(user) & may_use(user, MAIL, false)),
     };
     why::compare_bind(cx, &credential)?;
-    let bound = cx.with(&credential).needs(condition).send(bind(cx, &credential)).await?;
+    let bound = cx.request_with(&credential).needs(condition).send(bind(cx, &credential)).await?;
     // A connection that was rejected during a suspension stays anonymous.
-    let connection = CONNECTION.of(user, "").with(bound).for_app(MAIL, true).needs(UNKNOWN);
-    cx.issue(connection.ends_with(credential.scopes.clone()));
+    let connection = CONNECTION.issued_to(user, "").with_details(bound).for_app(MAIL, true).requires(UNKNOWN);
+    cx.record_issued(connection.ends_with(credential.scopes.clone()));
     Ok(())
 }
 
 async fn list_users(cx: &Client) -> Outcome {
-    let request = search(cx.one_of(&FILTERS), cx.one_of(&[&[][..], &["*", "+"], &["uid", "memberOf"]]))?;
+    let request = search_request(cx.choose(&FILTERS), cx.choose(&[&[][..], &["*", "+"], &["uid", "memberOf"]]))?;
     let exchange = async {
         let connection = cx.gateway().connect_ldap(cx.node);
-        send(&connection, ldap::bind(format!("cn=service,dc={MAIL},dc=symbolon"), apps::SECRET)).await?;
+        send(&connection, ldap::bind_request(format!("cn=service,dc={MAIL},dc=symbolon"), apps::SECRET)).await?;
         send(&connection, request).await
     };
     let dns = cx.request().needs(exists(MAIL)).send(exchange).await?;
     for user in USERS {
         let (is_listed, is_admitted) =
             (dns.contains(&user_dn(MAIL, user)), is_active(user) & !is_locked(user) & is_assigned(user, MAIL));
-        cx.implies(is_admitted.is(is_listed), format!("{user} is {}", if is_listed { "listed" } else { "missing" }));
+        cx.implies(
+            is_admitted.equals(is_listed),
+            format!("{user} is {}", if is_listed { "listed" } else { "missing" }),
+        );
     }
     Ok(())
 }

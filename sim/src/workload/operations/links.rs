@@ -1,4 +1,4 @@
-//! Administrators and the help desk create password reset links, and users open them.
+//! Workload operations in which administrators and the help desk create password reset links, and users open them.
 
 use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink, UseLink};
 
@@ -8,7 +8,7 @@ use super::*;
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-link", 4, "CALLER creates a reset link for USER", |cx| Box::pin(create(cx)))
         .routine()
-        .users(LOCAL_USERS),
+        .for_users(LOCAL_USERS),
     operation("use-link", 1, "a user sets a password with a link", |cx| Box::pin(set_password(cx)))
         .after(&["add-link"]),
 ];
@@ -17,7 +17,7 @@ pub(super) static LINK: CredentialType = CredentialType::new("reset link", Crede
     Box::pin(async {
         match cx.is_http() {
             true => cx.send(from_browser(it, get("/ui/link"))).await.map(drop),
-            false => cx.decide(ReadLink { link: it.secret.clone().into(), session: None }).await.map(drop),
+            false => cx.try_execute(ReadLink { link: it.secret.clone().into(), session: None }).await.map(drop),
         }
     })
 });
@@ -29,35 +29,37 @@ fn from_browser(link: &Credential, request: HttpRequest) -> HttpRequest {
 pub(super) async fn create(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let question = |maker| MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker };
-    let route = api(format!("POST users/{user}/reset?mail=false"), Value::Null);
+    let route = api_route(format!("POST users/{user}/reset?mail=false"), Value::Null);
     let url = match admin.request_for(user).needs(is_active(user)).send(admin.call(question, route)).await? {
         Response::Core(link) => link.map(|link| link.address.to_string()),
-        Response::Http(created) => text_in(&created, "link").ok(),
+        Response::Http(created) => string_field(&created, "link").ok(),
     };
     // The help desk does not see a link that can be emailed.
     let Some(url) = url else { return Ok(()) };
-    let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with(admin.authorship());
+    let link = LINK.issued_to(user, last_segment(&url)).of_sign_in().ends_with(admin.link_scopes());
     let has_grant = Condition::from(admin.credential.as_ref().is_none_or(|it| !it.is_limited_token()));
-    cx.issue(link.needs(admin.is_permitted(has_no_role(user)) & (has_grant | has_no_role(user))).lasts(DAY_S));
+    cx.record_issued(
+        link.requires(admin.is_permitted(has_no_role(user)) & (has_grant | has_no_role(user))).with_lifetime(DAY_S),
+    );
     Ok(())
 }
 
 async fn set_password(cx: &Client) -> Outcome {
-    let (link, secret) = (cx.any_of(&LINK)?, cx.new_password());
+    let (link, secret) = (cx.pick_of_type(&LINK)?, cx.new_password());
     let send = async {
         if !cx.is_http() {
             let (user, password) = (link.user.into(), secret.clone().into());
             return cx
-                .decide(UseLink { link: link.secret.clone().into(), user, session: None, password })
+                .try_execute(UseLink { link: link.secret.clone().into(), user, session: None, password })
                 .await
                 .map(drop);
         }
         let page = cx.send(from_browser(&link, get("/ui/link"))).await?;
-        let form = page.form("/ui/link").map_err(|_| OperationError::Refused(page.outline()))?;
+        let form = page.form("/ui/link").map_err(|_| OperationError::Refused(page.redacted_summary()))?;
         let page = cx.send(from_browser(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
-        page.cookie("symbolon_session").map(drop).ok_or_else(|| OperationError::Inconclusive(page.outline()))
+        page.cookie("symbolon_session").map(drop).ok_or_else(|| OperationError::Inconclusive(page.redacted_summary()))
     };
-    cx.with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;
+    cx.request_with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;
     cx.issue_password(link.user, &secret);
     Ok(())
 }

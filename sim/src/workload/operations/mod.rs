@@ -1,4 +1,5 @@
-//! The operations. Each is one request or one flow, and first obtains what it lacks, such as a session.
+//! The catalogue of workload operations. Each is one request or one flow, and first obtains its prerequisites, such
+//! as a session.
 
 mod admin;
 mod api_tokens;
@@ -32,18 +33,18 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use symbolon_core::state::CredentialKind;
 
-use self::admin::api;
-pub(super) use self::authority::administer;
+use self::admin::api_route;
+pub(super) use self::authority::edit_admin_group;
 pub(super) use self::cluster::observe_recovery;
 pub(super) use self::providers::provider_settings;
-use super::client::{Client, Fault, OperationError, OperationFuture, Outcome};
+use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperationError};
 use super::credential::*;
 use super::population::*;
 use super::request::Request;
-use crate::client::browser::{last_segment, parameter, query_of};
+use crate::client::browser::{last_segment, query_param, query_string};
 use crate::client::http::HttpRequest;
 use crate::scripts::http::page::Page;
-use crate::scripts::http::{get, post_encoded, post_form, text_in};
+use crate::scripts::http::{get, post_encoded, post_form, string_field};
 use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
 
 /// The operations of each file.
@@ -72,8 +73,9 @@ const FEATURES: &[&[Operation]] = &[
 ];
 
 const GENERAL: &[Operation] = &[
-    operation("populate", 0, "the operator creates the missing users and apps", |cx| Box::pin(populate(cx))),
-    operation("present", 0, "USER presents earlier credentials", |cx| Box::pin(present(cx))).users(USERS),
+    operation("populate", 0, "the operator creates the missing users and apps", |cx| Box::pin(create_population(cx))),
+    operation("present", 0, "USER presents earlier credentials", |cx| Box::pin(present_credentials(cx)))
+        .for_users(USERS),
 ];
 
 #[derive(Clone, Copy)]
@@ -118,11 +120,11 @@ const fn operation(
 impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
         let administrative = [authority::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, stale::OPERATIONS];
-        Operation::mixed().chain(administrative.into_iter().flatten())
+        Operation::for_mixed_plans().chain(administrative.into_iter().flatten())
     }
 
     /// The operations from which mixed plans and races choose. Only administrative races use the others.
-    pub fn mixed() -> impl Iterator<Item = &'static Operation> {
+    pub fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
         FEATURES.iter().copied().flatten()
     }
 
@@ -134,7 +136,7 @@ impl Operation {
         Operation::procedures().iter().any(|it| it.name == self.name)
     }
 
-    pub fn named(name: &str) -> Option<&'static Operation> {
+    pub fn find_by_name(name: &str) -> Option<&'static Operation> {
         Operation::all().find(|operation| operation.name == name)
     }
 
@@ -142,11 +144,11 @@ impl Operation {
         self.title.contains("CALLER")
     }
 
-    const fn users(self, users: &'static [&'static str]) -> Operation {
+    const fn for_users(self, users: &'static [&'static str]) -> Operation {
         Operation { users, ..self }
     }
 
-    const fn apps(self, apps: &'static [&'static str]) -> Operation {
+    const fn for_apps(self, apps: &'static [&'static str]) -> Operation {
         Operation { apps, ..self }
     }
 
@@ -163,7 +165,7 @@ impl Operation {
     }
 }
 
-async fn populate(cx: &Client) -> Outcome {
+async fn create_population(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     if cx.expects(exists(AUDITOR)) != Some(true) {
         apps::define_scopes(&admin).await?;
@@ -172,30 +174,30 @@ async fn populate(cx: &Client) -> Outcome {
         }
     }
     if cx.expects(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
-        tolerate(factors::save_policies(&admin, false, false).await)?;
+        ignore_refusal(factors::save_policies(&admin, false, false).await)?;
     }
     for name in [AUDITOR].iter().chain(LOCAL_USERS).chain(APPS) {
         let outcome = match LOCAL_USERS.contains(name) {
             _ if cx.expects(exists(name)) == Some(true) => continue,
-            true => users::add(&admin, name).await,
+            true => users::add_user(&admin, name).await,
             false => apps::add(&admin, name).await,
         };
         // Some apps are refused while a member runs an older release.
-        tolerate(outcome)?;
+        ignore_refusal(outcome)?;
     }
     Ok(())
 }
 
-async fn present(cx: &Client) -> Outcome {
+async fn present_credentials(cx: &Client) -> Outcome {
     for _ in 0..4 {
-        let credential = cx.any(|it| [cx.user, ""].contains(&it.user) && !it.of.is_probe_only)?;
-        tolerate(cx.present(&credential).await)?;
+        let credential = cx.pick_credential(|it| [cx.user, ""].contains(&it.user) && !it.of.is_probe_only)?;
+        ignore_refusal(cx.present(&credential).await)?;
     }
     Ok(())
 }
 
 /// Continues after a refusal. The invariants decide whether it was right.
-fn tolerate<T>(outcome: Outcome<T>) -> Outcome {
+fn ignore_refusal<T>(outcome: Outcome<T>) -> Outcome {
     match outcome {
         Ok(_) | Err(OperationError::Refused(_) | OperationError::Inconclusive(_)) => Ok(()),
         Err(stop) => Err(stop),

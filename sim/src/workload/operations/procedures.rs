@@ -13,7 +13,7 @@
 //! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
 //! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
-//! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`Run::evaluate`]. `$id` is unique, and `$key` is a public JWK |
+//! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`ProcedureRunner::evaluate`]. `$id` is unique, and `$key` is a public JWK |
 //!
 //! A line with `<<a|b>>` runs once for each alternative. Expectations follow a request, each after ` ; `: `fails STATUS`
 //! (first), `has TEXT`, `lacks TEXT`, `shows TEXT`, and `NAME BEFORE...AFTER`, which sets a variable. Faults and other
@@ -29,11 +29,11 @@ use symbolon_core::testkit::ISSUER;
 
 use super::*;
 use crate::client::LdapConnection;
-use crate::client::browser::between;
+use crate::client::browser::text_between;
 use crate::scripts::http::responses;
 use crate::scripts::http::saml::deflate;
 use crate::scripts::http::sign_in::credential_json;
-use crate::scripts::keys::{Jwt, Key, base64url, claims_of};
+use crate::scripts::keys::{Jwt, Key, base64url, unverified_claims};
 use crate::scripts::passkeys::Ceremony;
 use crate::workload::client::TIMEOUT;
 
@@ -108,7 +108,7 @@ procedures! {
     "use-dpop" "a native app binds its tokens to a key",
 }
 
-struct Run<'a> {
+struct ProcedureRunner<'a> {
     cx: &'a Client,
     text: &'static str,
     key: Key,
@@ -124,17 +124,29 @@ struct Run<'a> {
 }
 
 async fn run(cx: &Client, text: &'static str) -> Outcome {
-    let (key, (session, cookies, headers, page, ldap)) = (Key(cx.serial() as usize), Default::default());
-    let variables = [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.cose()))];
+    let (key, (session, cookies, headers, page, ldap)) = (Key(cx.next_serial() as usize), Default::default());
+    let variables =
+        [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.to_cose()))];
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
-    let mut run = Run { cx, text, key, variables, session, browser: "visitor".into(), cookies, headers, page, ldap };
+    let mut run = ProcedureRunner {
+        cx,
+        text,
+        key,
+        variables,
+        session,
+        browser: "visitor".into(),
+        cookies,
+        headers,
+        page,
+        ldap,
+    };
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
-        let alternatives = between(line, "<<", ">>").unwrap_or_default();
+        let alternatives = text_between(line, "<<", ">>").unwrap_or_default();
         for alternative in alternatives.split('|') {
             let line = line.replace(&format!("<<{alternatives}>>"), alternative).replace("\\n", "\n");
             let line =
                 run.variables.iter().rfold(line, |line, (name, value)| line.replace(&format!("${name}"), value));
-            Box::pin(run.line(&line)).await.map_err(|stop| match stop {
+            Box::pin(run.run_line(&line)).await.map_err(|stop| match stop {
                 OperationError::Malformed(why) => OperationError::Malformed(format!("line {number}: {why}")),
                 OperationError::Refused(why) if cx.workload.model().is_undisturbed() => {
                     OperationError::Malformed(format!("line {number}: {why}"))
@@ -151,12 +163,12 @@ fn split_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
 }
 
-fn required<T>(value: Option<T>, what: &str) -> Outcome<T> {
+fn require_present<T>(value: Option<T>, what: &str) -> Outcome<T> {
     value.ok_or_else(|| OperationError::Refused(format!("{what} is missing")))
 }
 
-impl Run<'_> {
-    async fn line(&mut self, line: &str) -> Outcome {
+impl ProcedureRunner<'_> {
+    async fn run_line(&mut self, line: &str) -> Outcome {
         let mut parts = line.split(" ; ").map(split_word).peekable();
         let (command, rest) = parts.next().unwrap_or_default();
         let (name, value) = split_word(rest);
@@ -164,27 +176,27 @@ impl Run<'_> {
             "as" if name == ROOT => self.session = Some(self.cx.session_of(ROOT).await?),
             "as" => (self.session, self.browser) = (None, name.into()),
             "wait" => self.cx.gateway().sleep(name.parse()?).await,
-            "header" => self.headers.push((required(self.text.matches(name).next(), name)?, value.into())),
+            "header" => self.headers.push((require_present(self.text.matches(name).next(), name)?, value.into())),
             "let" => drop(self.variables.insert(name.into(), self.evaluate(value)?)),
             _ => {
                 let expected = parts.next_if(|(check, _)| *check == "fails").map(|(_, status)| status);
-                let (failure, text) = self.exchange(command, rest).await?;
+                let (failure, text) = self.run_command(command, rest).await?;
                 verify(failure.is_some() || expected.is_none(), "an invalid request succeeds")?;
                 refuse_unless(failure.as_deref() == expected, format!("status {}", failure.unwrap_or_default()))?;
-                parts.try_for_each(|(check, argument)| self.expect(&text, check, argument))?;
+                parts.try_for_each(|(check, argument)| self.check_expectation(&text, check, argument))?;
             }
         }
         Ok(())
     }
 
-    fn expect(&mut self, text: &str, check: &str, argument: &str) -> Outcome {
+    fn check_expectation(&mut self, text: &str, check: &str, argument: &str) -> Outcome {
         match check {
             "has" => verify(text.contains(argument), &format!("the response lacks {argument}")),
             "lacks" => verify(!text.contains(argument), &format!("the response contains {argument}")),
-            "shows" => required(text.find(argument), argument).map(drop),
+            "shows" => require_present(text.find(argument), argument).map(drop),
             name => {
-                let found = argument.split_once("...").and_then(|(before, after)| between(text, before, after));
-                self.variables.insert(name.into(), required(found, argument)?.into());
+                let found = argument.split_once("...").and_then(|(before, after)| text_between(text, before, after));
+                self.variables.insert(name.into(), require_present(found, argument)?.into());
                 Ok(())
             }
         }
@@ -193,26 +205,26 @@ impl Run<'_> {
     fn evaluate(&self, expression: &str) -> Outcome<String> {
         let (cx, (function, argument)) = (self.cx, split_word(expression));
         Ok(match function {
-            "any" => cx.one_of(&Vec::from_iter(argument.split('|'))).to_owned(),
+            "any" => cx.choose(&Vec::from_iter(argument.split('|'))).to_owned(),
             "base64" => BASE64.encode(argument.as_bytes()),
-            "decode" => String::from_utf8(required(BASE64.decode(argument.as_bytes()).ok(), "Base64")?)?,
-            "claims" => claims_of(argument).to_string(),
+            "decode" => String::from_utf8(require_present(BASE64.decode(argument.as_bytes()).ok(), "Base64")?)?,
+            "claims" => unverified_claims(argument).to_string(),
             "saml" => serde_urlencoded::to_string([("SAMLRequest", BASE64.encode(&deflate(argument)))])?,
             "time" => cx.now().wall.seconds().saturating_add_signed(argument.parse()?).to_string(),
             "minus" => (split_word(argument).0.parse::<i64>()? - split_word(argument).1.parse::<i64>()?).to_string(),
             "totp" => {
                 totp::code(&BASE32_NOPAD.decode(argument.replace(' ', "").as_bytes())?, cx.now().wall).to_string()
             }
-            "proof" => self.key.proof(&cx.snapshot(), argument).signed(),
+            "proof" => self.key.dpop_proof(&cx.snapshot(), argument).to_signed(),
             "jwt" | "provider-jwt" => {
                 let claims: BTreeMap<String, Value> = serde_json::from_str(argument)?;
                 let jwt = Jwt::new(&cx.snapshot(), "", "");
                 let jwt = if function == "jwt" { Jwt { key: self.key, ..jwt } } else { jwt };
-                claims.into_iter().fold(jwt, |jwt, (name, value)| jwt.with(&name, value)).signed()
+                claims.into_iter().fold(jwt, |jwt, (name, value)| jwt.with_claim(&name, value)).to_signed()
             }
             "attestation" | "assertion" => {
                 let ceremony = Ceremony::new(self.key, &json!({ "challenge": argument }), "");
-                let answer = if function == "assertion" { ceremony } else { ceremony.registration() }.answer();
+                let answer = if function == "assertion" { ceremony } else { ceremony.for_registration() }.response();
                 credential_json(&answer).to_string()
             }
             _ => return Err(OperationError::Malformed(format!("unknown function {function}"))),
@@ -220,16 +232,16 @@ impl Run<'_> {
     }
 
     /// Returns the status if it is an error, and the text of the response, which begins with its redirect.
-    async fn exchange(&mut self, command: &str, rest: &str) -> Outcome<(Option<String>, String)> {
-        let (cx, (path, body), page) = (self.cx, split_word(rest), required(self.page.as_ref(), "a page"));
+    async fn run_command(&mut self, command: &str, rest: &str) -> Outcome<(Option<String>, String)> {
+        let (cx, (path, body), page) = (self.cx, split_word(rest), require_present(self.page.as_ref(), "a page"));
         let fields = Vec::from_iter(body.split('&').filter_map(|field| field.split_once('=')));
         let request = match command {
             "TEXT" => return Ok((None, rest.to_owned())),
             "HEADERS" => return page.map(|page| (None, format!("status {} {:?}", page.status, page.headers))),
-            "MAIL" => return Ok((None, email::receive(cx, path).await)),
+            "MAIL" => return Ok((None, email::receive_mail(cx, path).await)),
             "LOGOUTS" => {
-                let tokens = cx.gateway().outside(cx.node).logout_tokens();
-                return Ok((None, tokens.iter().map(|token| claims_of(token).to_string()).collect()));
+                let tokens = cx.gateway().external_services(cx.node).logout_tokens();
+                return Ok((None, tokens.iter().map(|token| unverified_claims(token).to_string()).collect()));
             }
             "LDAP" => {
                 let connection = self.ldap.get_or_insert_with(|| cx.gateway().connect_ldap(cx.node));
@@ -237,14 +249,16 @@ impl Run<'_> {
                     "{:?}",
                     connection.send(ldap_request(rest)?).await.map_err(|_| OperationError::Unanswered)?
                 );
-                let code = required(between(&text, "code: ", ","), "a result")?.to_owned();
+                let code = require_present(text_between(&text, "code: ", ","), "a result")?.to_owned();
                 return Ok(((code != "Success").then_some(code), text));
             }
-            "SUBMIT" => required(page?.form(path).ok(), "the form")?.submit(path, &fields),
-            "FOLLOW" if path.is_empty() => get(required(page?.next(), "a redirect")?.trim_start_matches(ISSUER)),
+            "SUBMIT" => require_present(page?.form(path).ok(), "the form")?.submit(path, &fields),
+            "FOLLOW" if path.is_empty() => {
+                get(require_present(page?.next_url(), "a redirect")?.trim_start_matches(ISSUER))
+            }
             "FOLLOW" => {
                 let links = Vec::from_iter(page?.links().filter(|link| link.starts_with('/') && link.contains(path)));
-                get(required(links.get(cx.below(links.len().max(1))), "the link")?)
+                get(require_present(links.get(cx.random_below(links.len().max(1))), "the link")?)
             }
             "UPLOAD" => {
                 let (name, text) = split_word(body);
@@ -252,20 +266,22 @@ impl Run<'_> {
                 let body = format!("--part\r\n{head}\r\n\r\n{text}\r\n--part--\r\n").into_bytes();
                 HttpRequest { body: Some(("multipart/form-data; boundary=part", body)), ..post_form(path, &[]) }
             }
-            "APPLY" => self.plan(rest).await?,
+            "APPLY" => self.plan_configuration(rest).await?,
             _ if body.is_empty() => HttpRequest { method: command.parse()?, ..get(path) },
-            _ if body.starts_with(['{', '[', '<']) => HttpRequest { method: command.parse()?, ..post(path, body) },
+            _ if body.starts_with(['{', '[', '<']) => {
+                HttpRequest { method: command.parse()?, ..post_request(path, body) }
+            }
             _ => post_form(path, &fields),
         };
         let page = self.send(request).await?;
-        let text = format!("{}& {}", page.next().unwrap_or_default(), page.text);
+        let text = format!("{}& {}", page.next_url().unwrap_or_default(), page.text);
         Ok(((page.status >= 400).then(|| page.status.to_string()), text))
     }
 
     /// Plans a configuration, and returns the request that applies it.
-    async fn plan(&mut self, configuration: &str) -> Outcome<HttpRequest> {
+    async fn plan_configuration(&mut self, configuration: &str) -> Outcome<HttpRequest> {
         let given: Value = serde_json::from_str(configuration)?;
-        let plan = self.send(post("configuration/plan", configuration)).await?.json().unwrap_or_default();
+        let plan = self.send(post_request("configuration/plan", configuration)).await?.json().unwrap_or_default();
         refuse_unless(plan["problems"] == json!([]), "the configuration is refused")?;
         let steps = Vec::from_iter(plan["steps"].as_array().into_iter().flatten().map(|step| {
             let removed = json!({ "kind": step["kind"], "name": step["name"] });
@@ -273,7 +289,7 @@ impl Run<'_> {
             json!({ "object": object, "digest": step["digest"] })
         }));
         let body = json!({ "name": given["name"], "options": given["options"], "steps": steps });
-        Ok(post("configuration/apply", &body.to_string()))
+        Ok(post_request("configuration/apply", &body.to_string()))
     }
 
     async fn send(&mut self, mut request: HttpRequest) -> Outcome<&Page> {
@@ -290,7 +306,7 @@ impl Run<'_> {
         }
         if !request.path.starts_with('/') {
             request.path.insert_str(0, "/api/admin/");
-            request.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &request, 0, cx.serial()));
+            request.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &request, 0, cx.next_serial()));
         } else if let Some(session) = self.session.as_ref().filter(|_| !request.path.starts_with("/ui/assets/")) {
             request.cookie = Some(format!("symbolon_session={}", session.secret));
             terms = terms.presenting(session).needs(is_member(ROOT, ADMINS) | is_member(ROOT, HELPERS) & UNKNOWN);
@@ -312,8 +328,8 @@ impl Run<'_> {
             }
             let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
             match page.status {
-                503 => Err(OperationError::Unavailable(page.outline())),
-                400.. => Err(OperationError::Inconclusive(page.outline())),
+                503 => Err(OperationError::Unavailable(page.redacted_summary())),
+                400.. => Err(OperationError::Inconclusive(page.redacted_summary())),
                 // A corrected clock can end the browser's session.
                 _ if request.path.starts_with("/ui/account")
                     && page.leads_to("/ui/sign-in")
@@ -328,7 +344,7 @@ impl Run<'_> {
             Ok(()) | Err(OperationError::Inconclusive(_)) => {}
             Err(stop) => return Err(stop),
         }
-        let page = required(self.page.as_ref(), "a page")?;
+        let page = require_present(self.page.as_ref(), "a page")?;
         let cookies = page.headers.get_all("set-cookie").iter().filter(|_| self.session.is_none());
         let cookies = cookies.filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
         self.cookies.extend(cookies.map(|(name, value)| ((self.browser.clone(), name.to_owned()), value.to_owned())));
@@ -336,7 +352,7 @@ impl Run<'_> {
     }
 }
 
-fn post(path: &str, body: &str) -> HttpRequest {
+fn post_request(path: &str, body: &str) -> HttpRequest {
     let media_type = if body.starts_with('<') { "image/svg+xml" } else { "application/json" };
     HttpRequest { body: Some((media_type, body.into())), ..post_form(path, &[]) }
 }
@@ -346,7 +362,7 @@ fn ldap_request(text: &str) -> Outcome<LdapMsg> {
     let (verb, (dn, rest)) = (split_word(text).0, split_word(split_word(text).1));
     let (dn, (attribute, value)) = (dn.to_owned(), split_word(rest));
     let op = match verb {
-        "bind" => return Ok(crate::scripts::http::ldap::bind(dn, rest)),
+        "bind" => return Ok(crate::scripts::http::ldap::bind_request(dn, rest)),
         "compare" => LdapOp::CompareRequest(LdapCompareRequest { dn, atype: attribute.into(), val: value.into() }),
         "delete" => LdapOp::DelRequest(dn),
         "extended" => LdapOp::ExtendedRequest(LdapExtendedRequest { name: dn, value: None }),

@@ -1,28 +1,31 @@
-//! Users sign in through an upstream provider and a directory, which this module simulates. Both sometimes fail.
+//! Workload operations in which users sign in through a simulated upstream provider or directory. Both sometimes
+//! fail.
 
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
 use symbolon_core::request::DirectoryQuery;
 
-use super::sessions::{Browser, Progress, enter_password, progress};
+use super::sessions::{Browser, SignInProgress, enter_password, progress_from_page};
 use super::*;
 use crate::environment::directory::{DIRECTORY_PASSWORD, DirectoryState};
 use crate::scripts::jobs::PROVIDER_URL;
 use crate::scripts::keys::Jwt;
-use crate::scripts::providers::settings;
+use crate::scripts::providers::upstream_settings;
 
 const PROVIDER: &str = "sso";
 /// The provider's group that is mapped to the administrators.
 const OPERATORS: &str = "operators";
 
 pub(super) const OPERATIONS: &[Operation] =
-    &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| Box::pin(recheck(cx)))
-        .after(&["sign-in"])
-        .users(&[EMPLOYEE])];
+    &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| {
+        Box::pin(recheck_directory(cx))
+    })
+    .after(&["sign-in"])
+    .for_users(&[EMPLOYEE])];
 
 pub(in crate::workload) fn provider_settings() -> Upstream {
-    let mut provider = settings(PROVIDER);
+    let mut provider = upstream_settings(PROVIDER);
     provider.groups.push((OPERATORS.into(), ADMINS.into()));
     provider
 }
@@ -32,48 +35,58 @@ pub(super) fn has_recent_sign_in() -> Condition {
     Condition::Recent("the last sign-in at the provider is recent".into(), 29 * DAY_S..30 * DAY_S)
 }
 
-pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser, is_admin: bool) -> Outcome<Progress> {
+pub(super) async fn sign_in_at_provider(
+    cx: &Client,
+    browser: &mut Browser,
+    is_admin: bool,
+) -> Outcome<SignInProgress> {
     // The provider authenticates the user, or reuses a session whose age it may omit.
-    let (age_s, fails) = (cx.one_of(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.once_in(10));
+    let (age_s, fails) = (cx.choose(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.one_in(10));
     browser.is_present = age_s == Some(0);
     let callback = |url: &str| {
         let mut token = Jwt::new(&cx.snapshot(), PROVIDER_URL, GUEST)
-            .with("aud", "symbolon")
-            .with("nonce", parameter(url, "nonce"));
+            .with_claim("aud", "symbolon")
+            .with_claim("nonce", query_param(url, "nonce"));
         age_s
             .iter()
             .for_each(|age_s| token.claims["auth_time"] = json!(cx.now().wall.seconds().saturating_sub(*age_s)));
         if is_admin {
             token.claims["groups"] = json!([OPERATORS]);
         }
-        let code = if fails { "fail".into() } else { token.with("preferred_username", GUEST).signed() };
-        format!("code={code}&state={}", parameter(url, "state").unwrap_or_default())
+        let code = if fails { "fail".into() } else { token.with_claim("preferred_username", GUEST).to_signed() };
+        format!("code={code}&state={}", query_param(url, "state").unwrap_or_default())
     };
     let send = async {
         if cx.is_http() {
             let page = cx.send(get(&format!("/ui/upstream/{PROVIDER}"))).await?;
             let journey = format!("symbolon_journey={}", page.cookie("symbolon_journey").unwrap_or_default());
             let cookie = Some(Vec::from_iter(browser.cookie().into_iter().chain([journey])).join("; "));
-            let path = format!("/ui/upstream/{PROVIDER}/back?{}", callback(&page.next().unwrap_or_default()));
-            return progress(&cx.send(HttpRequest { cookie, ..get(&path) }).await?);
+            let path = format!("/ui/upstream/{PROVIDER}/back?{}", callback(&page.next_url().unwrap_or_default()));
+            return progress_from_page(&cx.send(HttpRequest { cookie, ..get(&path) }).await?);
         }
-        let left =
-            cx.decide(StartUpstreamSignIn { upstream: PROVIDER.into(), request: String::new(), ties: None }).await?;
+        let left = cx
+            .try_execute(StartUpstreamSignIn { upstream: PROVIDER.into(), request: String::new(), ties: None })
+            .await?;
         let answer = Form::parse(callback(&left.address).as_bytes())?;
         let returned =
-            cx.ask(UpstreamCallback { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
-        browser.after(cx, cx.decide(LogInFromUpstream(returned.who.map_err(|fault| fault.stop())?)).await?).await
+            cx.execute(UpstreamCallback { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
+        browser
+            .after_first_factor(
+                cx,
+                cx.try_execute(LogInFromUpstream(returned.who.map_err(|fault| fault.to_operation_error())?)).await?,
+            )
+            .await
     };
     let mut request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
     if is_admin {
         // The promotion removes an exposed password.
-        request = request.may_revoke([password(GUEST)]).may_revoke(signed_out(GUEST));
+        request = request.may_revoke([password(GUEST)]).may_revoke(sign_out_scopes(GUEST));
     }
     request = request.sets(is_member(GUEST, ADMINS), is_admin);
     request.sets(exists(GUEST), true).sets(has_recent_sign_in(), true).send(send).await
 }
 
-pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outcome<Progress> {
+pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outcome<SignInProgress> {
     let request =
         cx.request().needs(!is_disabled(EMPLOYEE)).sets(exists(EMPLOYEE), true).sets(is_locked(EMPLOYEE), false);
     request
@@ -83,26 +96,29 @@ pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outc
 }
 
 /// The directory is in another state for one recheck. An outage or an empty answer must revoke nothing.
-async fn recheck(cx: &Client) -> Outcome {
+async fn recheck_directory(cx: &Client) -> Outcome {
     use DirectoryState::*;
-    let (admin, state) = (cx.admin().await?, cx.one_of(&[EmployeeLocked, EmployeeLocked, Unreachable, Empty]));
+    let (admin, state) = (cx.admin().await?, cx.choose(&[EmployeeLocked, EmployeeLocked, Unreachable, Empty]));
     let send = async {
         if cx.is_http() {
             let _fault = cx
                 .gateway()
-                .outside(cx.node)
+                .external_services(cx.node)
                 .fail_rechecks(state)
                 .ok_or(OperationError::Refused("a recheck is running".into()))?;
-            let report = admin.http(api("POST directory/recheck", json!({}))).await?;
+            let report = admin.send_http(api_route("POST directory/recheck", json!({}))).await?;
             return Ok(report["revoked"] == 1);
         }
         let (view, mut recheck) = (cx.snapshot().view, Recheck::default());
         while let Some(subjects) = recheck.next_batch(&view) {
-            recheck.receive(&view, cx.now().wall, state.answer_survey(&subjects));
+            recheck.receive(&view, cx.now().wall, state.respond_to_scan(&subjects));
         }
         let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
         Ok(cx
-            .ask(RecheckUser { user, answer: state.attest(&DirectoryQuery::Person { subject: EMPLOYEE.into() }) })
+            .execute(RecheckUser {
+                user,
+                answer: state.respond_to_query(&DirectoryQuery::Person { subject: EMPLOYEE.into() }),
+            })
             .await?
             == symbolon_core::login::RecheckOutcome::Revoked)
     };
@@ -111,7 +127,7 @@ async fn recheck(cx: &Client) -> Outcome {
         let ended = (cx.expects(is_locked(EMPLOYEE)) != Some(false)).then(|| sessions(EMPLOYEE));
         return cx.request().may_revoke(ended).send(send).await.map(drop);
     }
-    let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(signed_out(EMPLOYEE));
+    let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(sign_out_scopes(EMPLOYEE));
     request
         .send(async { send.await?.then_some(()).ok_or(OperationError::Inconclusive("no user is signed out".into())) })
         .await

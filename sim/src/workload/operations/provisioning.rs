@@ -1,26 +1,28 @@
-//! Imports and configurations name the same users and apps that administrators change by hand.
+//! Workload operations that run imports and apply configurations, on the same users and apps that administrators
+//! change manually.
 
-use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
+use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
 use symbolon_core::request::Actor;
 use symbolon_core::state::ObjectKind;
 
 use super::admin::{Admin, Response};
-use super::edits::Target;
+use super::edits::EditedObject;
 use super::*;
 use crate::scripts::http::imported_hashes::salted_sha256;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("import", 2, "CALLER imports USER", |cx| Box::pin(import(cx)))
+    operation("import", 2, "CALLER imports USER", |cx| Box::pin(import_user(cx)))
         .after(&["delete-user"])
-        .users(LOCAL_USERS),
-    operation("apply", 2, "CALLER applies a configuration with USER", |cx| Box::pin(apply(cx))).users(LOCAL_USERS),
+        .for_users(LOCAL_USERS),
+    operation("apply", 2, "CALLER applies a configuration with USER", |cx| Box::pin(apply(cx)))
+        .for_users(LOCAL_USERS),
 ];
 
 /// An import creates a missing user, and leaves an existing one unchanged.
-async fn import(cx: &Client) -> Outcome {
+async fn import_user(cx: &Client) -> Outcome {
     let (admin, user, secret) = (cx.admin().await?, cx.user, cx.new_password());
-    let (source, hash) = (cx.one_of(&["csv", "authelia", "keycloak"]), salted_sha256(&secret, user));
+    let (source, hash) = (cx.choose(&["csv", "authelia", "keycloak"]), salted_sha256(&secret, user));
     let body =
         json!({ "options": { "source": source }, "records": { "users": [{ "name": user, "password_hash": hash }] } });
     let record = UserRecord {
@@ -33,7 +35,7 @@ async fn import(cx: &Client) -> Outcome {
     let question =
         Import { options: Options { source: source.into(), ..Options::default() }, records, is_partial: false };
     let send = async {
-        let is_created = match admin.call(|_| question, api("POST import", body)).await? {
+        let is_created = match admin.call(|_| question, api_route("POST import", body)).await? {
             Response::Core(report) => report.users.created == 1,
             Response::Http(report) => report["users"]["created"] == 1,
         };
@@ -47,13 +49,13 @@ async fn import(cx: &Client) -> Outcome {
 /// The files put an existing user in staff. Only adopting or overwriting removes the user's other groups, and only
 /// overwriting enables the user.
 async fn apply(cx: &Client) -> Outcome {
-    let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(3));
+    let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.one_in(3));
     let planned = PlannedApply::new(&admin, ObjectKind::User, user, json!({ "groups": [STAFF] }), overwrite).await?;
     let Some(planned) = planned else { return Ok(()) };
     // The pipeline's files have the same configuration name. They grant a role, and set the profile.
     let replaces_files = cx.expects(is_applied(user)) != Some(false);
     let mut request = admin.request().privileged_if(is_applied(user)).sets(is_applied(user), false);
-    request = request.sets(is_member(user, STAFF), overwrite.then_some(true)).may_edit(Target::User(user));
+    request = request.sets(is_member(user, STAFF), overwrite.then_some(true)).may_edit(EditedObject::User(user));
     request = request.may_revoke(replaces_files.then(|| address(user))).sets(is_edited(user), true);
     for group in [ADMINS, HELPERS].into_iter().filter(|_| overwrite || replaces_files || !planned.is_owned()) {
         request =
@@ -85,12 +87,17 @@ impl PlannedApply {
     ) -> Outcome<Option<PlannedApply>> {
         let mut planned = PlannedApply { kind, name, fields, overwrite, step: Value::Null };
         planned.step = if admin.cx.is_http() {
-            admin.http(api("POST configuration/plan", planned.body("objects", &planned.listed()))).await?["steps"][0]
+            admin
+                .send_http(api_route(
+                    "POST configuration/plan",
+                    planned.request_body("objects", &planned.object_json()),
+                ))
+                .await?["steps"][0]
                 .clone()
         } else {
             let run = planned.run(admin.actor().await?);
             let plan = admin.cx.snapshot().read(|on| apply::plan(on, &run, &[planned.object()]));
-            let steps = plan.map_err(|refusal| refusal.stop())?.steps;
+            let steps = plan.map_err(|refusal| refusal.to_operation_error())?.steps;
             json!(steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))
         };
         let action = &planned.step["action"];
@@ -103,28 +110,29 @@ impl PlannedApply {
     }
 
     pub async fn apply(&self, admin: &Admin<'_>) -> Outcome {
-        let body = self.body("steps", &json!({ "object": self.listed(), "digest": self.step["digest"] }));
-        let steps = vec![(self.object(), text_in(&self.step, "digest")?)];
+        let body =
+            self.request_body("steps", &json!({ "object": self.object_json(), "digest": self.step["digest"] }));
+        let steps = vec![(self.object(), string_field(&self.step, "digest")?)];
         admin
-            .call(|actor| ApplySteps { run: self.run(actor), steps }, api("POST configuration/apply", body))
+            .call(|actor| ApplySteps { run: self.run(actor), steps }, api_route("POST configuration/apply", body))
             .await
             .map(drop)
     }
 
-    fn object(&self) -> Object {
-        Object::new(self.kind, self.name, self.fields.as_object().cloned())
+    fn object(&self) -> DesiredObject {
+        DesiredObject::new(self.kind, self.name, self.fields.as_object().cloned())
     }
 
-    fn run(&self, actor: Actor) -> Run {
+    fn run(&self, actor: Actor) -> ApplyRun {
         let (configuration, overwrite) = (self.name.into(), self.overwrite);
-        Run { configuration, actor, adopt: true, delete: false, overwrite, same_users: false }
+        ApplyRun { configuration, actor, adopt: true, delete: false, overwrite, same_users: false }
     }
 
-    fn listed(&self) -> Value {
+    fn object_json(&self) -> Value {
         json!({ "kind": self.kind.name(), "name": self.name, "fields": self.fields })
     }
 
-    fn body(&self, key: &str, item: &Value) -> Value {
+    fn request_body(&self, key: &str, item: &Value) -> Value {
         json!({ "name": self.name, "options": { "adopt": true, "overwrite": self.overwrite }, key: [item] })
     }
 }

@@ -1,4 +1,4 @@
-//! A service provider signs users in with SAML.
+//! Workload operations in which a service provider signs users in with SAML.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,16 +12,16 @@ use crate::scripts::http::saml::deflate;
 pub(super) const ENTITY_ID: &str = "https://payroll.example/metadata";
 pub(super) const ACS: &str = "https://payroll.example/acs";
 const MULTI_FACTOR: &str = "https://refeds.org/profile/mfa";
-const CLASSES: [&str; 4] = ["", "", MULTI_FACTOR, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
+const AUTHN_CONTEXT_CLASSES: [&str; 4] = ["", "", MULTI_FACTOR, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("saml-sign-in", 4, "USER or another user signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
         .routine()
-        .users(USERS)
-        .apps(&[PAYROLL])];
+        .for_users(USERS)
+        .for_apps(&[PAYROLL])];
 
 /// Requests an assertion with an authentication context, and returns the encoded response.
-async fn request(cx: &Client, session: &Credential, class: &str) -> Outcome<String> {
+async fn request_assertion(cx: &Client, session: &Credential, class: &str) -> Outcome<String> {
     if cx.is_http() {
         let context = format!(
             "<RequestedAuthnContext><a:AuthnContextClassRef>{class}</a:AuthnContextClassRef></RequestedAuthnContext>"
@@ -36,26 +36,27 @@ async fn request(cx: &Client, session: &Credential, class: &str) -> Outcome<Stri
         return Ok(page.form(ACS)?.get("SAMLResponse").to_owned());
     }
     let query = format!("client_id={PAYROLL}&acr_values={class}");
-    match cx.ask(SignOn { app: PAYROLL.into(), query, cookie: Some(session.secret.clone().into()) }).await? {
+    match cx.execute(SignOn { app: PAYROLL.into(), query, cookie: Some(session.secret.clone().into()) }).await? {
         SignOnStep::Respond(response) => match response.sign(&cx.snapshot().crypto) {
             Authorization::Post { mut fields, .. } => Ok(fields.remove(0).1),
-            other => oauth::redirect(other),
+            other => oauth::redirect_url(other),
         },
-        SignOnStep::Page(page) => oauth::redirect(*page),
+        SignOnStep::Page(page) => oauth::redirect_url(*page),
         SignOnStep::NoNameId { .. } => Err(OperationError::Refused("the user has no NameID".into())),
     }
 }
 
 async fn sign_in(cx: &Client) -> Outcome {
-    let session = if cx.once_in(3) { cx.any_of(&SESSION)? } else { cx.session_of(cx.user).await? };
+    let session = if cx.one_in(3) { cx.pick_of_type(&SESSION)? } else { cx.session_of(cx.user).await? };
     why::compare_saml(cx, &session)?;
-    let (user, class) = (session.user, cx.one_of(&CLASSES));
+    let (user, class) = (session.user, cx.choose(&AUTHN_CONTEXT_CLASSES));
     let send = async {
-        let xml = String::from_utf8(STANDARD.decode(request(cx, &session, class).await?)?)?;
+        let xml = String::from_utf8(STANDARD.decode(request_assertion(cx, &session, class).await?)?)?;
         refuse_unless(xml.contains("<saml:Assertion"), "the response has no assertion").map(|()| xml)
     };
     let context = if class == MULTI_FACTOR { UNKNOWN } else { true.into() };
-    let request = cx.with(&session).needs(exists(PAYROLL) & may_use(user, PAYROLL, session.is_mfa()) & context);
+    let request =
+        cx.request_with(&session).needs(exists(PAYROLL) & may_use(user, PAYROLL, session.is_mfa()) & context);
     if request.and_nothing_else().send(send).await?.contains(MULTI_FACTOR) {
         cx.implies(has_factor(user) | session.is_mfa().into(), "an assertion states that two factors were used");
     }

@@ -1,4 +1,5 @@
-//! Changes to sections of the settings, including a mail server that a limited caller controls.
+//! Workload operations that change settings, including an attempt by a less privileged caller to redirect email to
+//! its own server.
 
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::state::{SectionName, SettingValue, TokenGrant, TokenRole, View};
@@ -10,8 +11,10 @@ use super::*;
 const LIMITED_SERVER: &str = "smtps://bot.example";
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("divert-mail", 1, "a token with the settings grant chooses the mail server", |cx| Box::pin(divert(cx)))
-        .users(&[DESK]),
+    operation("divert-mail", 1, "a token with the settings grant chooses the mail server", |cx| {
+        Box::pin(divert_mail(cx))
+    })
+    .for_users(&[HELP_DESK]),
     operation("edit-mail", 1, "CALLER changes the mail server or the sender", |cx| Box::pin(edit_mail(cx))),
 ];
 
@@ -30,7 +33,7 @@ pub(super) fn read(view: &View, name: &str) -> Option<Value> {
 }
 
 /// Sets keys. Null removes a key.
-pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outcome {
+pub(super) async fn patch_section(admin: &Admin<'_>, name: &str, values: Value) -> Outcome {
     let based_on = admin.cx.snapshot().view.section(&section(name)).map(|it| it.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
     for (key, value) in values.as_object().cloned().unwrap_or_default() {
@@ -46,12 +49,17 @@ pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outco
         }
     }
     let updates = vec![SectionUpdate { section: section(name), settings, logo: None, dark_logo: None, based_on }];
-    let route = api(format!("PATCH settings/{name}"), json!({ "values": values }));
-    admin.change(SaveSettings { updates, same_users: false }, route).await
+    let route = api_route(format!("PATCH settings/{name}"), json!({ "values": values }));
+    admin.send_change(SaveSettings { updates, same_users: false }, route).await
 }
 
 pub(super) async fn remove(admin: &Admin<'_>, name: &str) -> Outcome {
-    admin.change(RemoveSettings { section: section(name) }, api(format!("DELETE settings/{name}"), Value::Null)).await
+    admin
+        .send_change(
+            RemoveSettings { section: section(name) },
+            api_route(format!("DELETE settings/{name}"), Value::Null),
+        )
+        .await
 }
 
 /// Whether a limited caller receives the mail that this node sends now.
@@ -60,24 +68,25 @@ pub(super) fn is_mail_diverted(cx: &Client) -> bool {
 }
 
 /// The grant suffices only while the help desk has no members.
-async fn divert(cx: &Client) -> Outcome {
+async fn divert_mail(cx: &Client) -> Outcome {
     let operator = Admin { cx, credential: None };
-    tolerate(users::set_membership(&operator, operator.request(), HELPERS, false).await)?;
+    ignore_refusal(users::set_membership(&operator, operator.request(), HELPERS, false).await)?;
     let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
     let admin = Admin { cx, credential: Some(token) };
     admin
         .request()
-        .send(patch(&admin, "mail", json!({ "server": LIMITED_SERVER, "from": "login@example.org" })))
+        .send(patch_section(&admin, "mail", json!({ "server": LIMITED_SERVER, "from": "login@example.org" })))
         .await
 }
 
 async fn edit_mail(cx: &Client) -> Outcome {
-    let (admin, mut values) = (cx.admin().await?, json!({ "from": format!("login{}@example.org", cx.serial()) }));
-    if cx.once_in(3) {
-        tolerate(admin.request().send(remove(&admin, "mail")).await)?;
+    let (admin, mut values) =
+        (cx.admin().await?, json!({ "from": format!("login{}@example.org", cx.next_serial()) }));
+    if cx.one_in(3) {
+        ignore_refusal(admin.request().send(remove(&admin, "mail")).await)?;
     }
-    if cx.once_in(2) || !is_mail_diverted(cx) {
+    if cx.one_in(2) || !is_mail_diverted(cx) {
         values["server"] = json!("smtps://mail.example");
     }
-    admin.request().send(patch(&admin, "mail", values)).await
+    admin.request().send(patch_section(&admin, "mail", values)).await
 }

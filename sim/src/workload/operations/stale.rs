@@ -1,8 +1,9 @@
-//! Administrators read an object, and later send all of it back with one field changed.
+//! Workload operations that test for lost updates: an administrator reads an object, and later sends all of it back
+//! with one field changed.
 
 use hyper::Method;
 
-use super::edits::Target::{self, App, Policies, User};
+use super::edits::EditedObject::{self, App, Policies, User};
 use super::edits::{Difference, PAGES};
 use super::*;
 use crate::scripts::http::with_json;
@@ -10,25 +11,45 @@ use crate::scripts::http::with_json;
 const LONGEST_PAUSE_MS: u64 = 4_000;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    slow("submit-app", "root submits an old form for APP", |cx| Box::pin(submit(cx, App(cx.app)))).apps(EDITED_APPS),
-    slow("submit-user", "root submits an old form for USER", |cx| Box::pin(submit(cx, User(cx.user))))
-        .users(EDITED_USERS),
-    slow("submit-policies", "root submits an old form for the policies", |cx| Box::pin(submit(cx, Policies))),
-    slow("rewrite-app", "root rewrites APP with If-Match", |cx| Box::pin(rewrite(cx, App(cx.app)))).apps(EDITED_APPS),
-    slow("rewrite-user", "root rewrites USER with If-Match", |cx| Box::pin(rewrite(cx, User(cx.user))))
-        .users(EDITED_USERS),
-    slow("rewrite-policies", "root rewrites the policies with If-Match", |cx| Box::pin(rewrite(cx, Policies))),
-    slow("rewrite-pages", "root rewrites the site settings with If-Match", |cx| Box::pin(rewrite(cx, PAGES))),
+    slow_operation("submit-app", "root submits an old form for APP", |cx| {
+        Box::pin(submit_stale_form(cx, App(cx.app)))
+    })
+    .for_apps(EDITED_APPS),
+    slow_operation("submit-user", "root submits an old form for USER", |cx| {
+        Box::pin(submit_stale_form(cx, User(cx.user)))
+    })
+    .for_users(EDITED_USERS),
+    slow_operation("submit-policies", "root submits an old form for the policies", |cx| {
+        Box::pin(submit_stale_form(cx, Policies))
+    }),
+    slow_operation("rewrite-app", "root rewrites APP with If-Match", |cx| {
+        Box::pin(write_stale_object(cx, App(cx.app)))
+    })
+    .for_apps(EDITED_APPS),
+    slow_operation("rewrite-user", "root rewrites USER with If-Match", |cx| {
+        Box::pin(write_stale_object(cx, User(cx.user)))
+    })
+    .for_users(EDITED_USERS),
+    slow_operation("rewrite-policies", "root rewrites the policies with If-Match", |cx| {
+        Box::pin(write_stale_object(cx, Policies))
+    }),
+    slow_operation("rewrite-pages", "root rewrites the site settings with If-Match", |cx| {
+        Box::pin(write_stale_object(cx, PAGES))
+    }),
 ];
 
-const fn slow(name: &'static str, title: &'static str, run: fn(&Client) -> OperationFuture<'_>) -> Operation {
+const fn slow_operation(
+    name: &'static str,
+    title: &'static str,
+    run: fn(&Client) -> OperationFuture<'_>,
+) -> Operation {
     Operation { duration_ms: LONGEST_PAUSE_MS, ..operation(name, 1, title, run).over_http() }
 }
 
 /// A response that shows an object.
 struct StaleRead<'a> {
     cx: &'a Client,
-    target: Target,
+    target: EditedObject,
     session: Arc<Credential>,
     event: usize,
     page: Page,
@@ -36,24 +57,24 @@ struct StaleRead<'a> {
 
 impl<'a> StaleRead<'a> {
     /// Reads the object, and lets time pass.
-    async fn new(cx: &'a Client, target: Target, path: &str) -> Outcome<StaleRead<'a>> {
-        let pause_ms = cx.one_of(&[0, 500, 1_000, LONGEST_PAUSE_MS]);
+    async fn new(cx: &'a Client, target: EditedObject, path: &str) -> Outcome<StaleRead<'a>> {
+        let pause_ms = cx.choose(&[0, 500, 1_000, LONGEST_PAUSE_MS]);
         let session = cx.session_of(ROOT).await?;
-        let page = cx.with(&session).send(cx.browse(&session, get(path))).await?;
-        refuse_unless(page.status == 200, page.outline())?;
+        let page = cx.request_with(&session).send(cx.browse(&session, get(path))).await?;
+        refuse_unless(page.status == 200, page.redacted_summary())?;
         cx.gateway().sleep(pause_ms).await;
         Ok(StaleRead { cx, target, session, event: cx.event.get(), page })
     }
 
     /// Declares a change of only one field, so the edits of all others must survive the request.
     async fn write(&self, key: &'static str, difference: Difference, shown: &Value, request: HttpRequest) -> Outcome {
-        let (cx, value) = (self.cx, !difference.is_in(shown));
+        let (cx, value) = (self.cx, !difference.is_present_in(shown));
         let send = async {
             let page = cx.browse(&self.session, request).await?;
             let is_saved = page.confirms_change() || page.is_success() && !page.is_html();
-            is_saved.then_some(()).ok_or_else(|| OperationError::Inconclusive(page.outline()))
+            is_saved.then_some(()).ok_or_else(|| OperationError::Inconclusive(page.redacted_summary()))
         };
-        let request = cx.with(&self.session).may_revoke((key == "email").then(|| address(cx.user)));
+        let request = cx.request_with(&self.session).may_revoke((key == "email").then(|| address(cx.user)));
         request.edits(self.target.field(key, difference), value).send(send).await
     }
 
@@ -68,7 +89,7 @@ impl<'a> StaleRead<'a> {
     }
 }
 
-async fn submit(cx: &Client, target: Target) -> Outcome {
+async fn submit_stale_form(cx: &Client, target: EditedObject) -> Outcome {
     let path = match target {
         App(app) => format!("/ui/apps/{app}"),
         User(user) => format!("/ui/people/{user}/edit"),
@@ -76,7 +97,7 @@ async fn submit(cx: &Client, target: Target) -> Outcome {
     };
     let mut differences = target.differences();
     differences.retain(|(key, _)| *key != "nickname");
-    let (key, difference) = cx.one_of(&differences);
+    let (key, difference) = cx.choose(&differences);
     let (reading, original) = (StaleRead::new(cx, target, &path).await?, &target.original()[key]);
     let (form, input) = (reading.page.form(&path)?, key.trim_start_matches("client_"));
     let shown = match original {
@@ -84,11 +105,11 @@ async fn submit(cx: &Client, target: Target) -> Outcome {
         Value::Number(_) => json!(form.get(input).parse::<u64>().ok()),
         _ => json!(form.get(input)),
     };
-    let typed = as_text(&difference.toggle(&shown, original));
+    let typed = as_text(&difference.toggle_patch(&shown, original));
     let button = if target == Policies { "save" } else { "" };
     let request = form.submit(&path, &[(input, &typed), ("action", button)]);
     let outcome = reading.write(key, difference, &shown, request).await;
-    let mut facts = Vec::from_iter(target.fields_of(key).map(|field| field.fact));
+    let mut facts = Vec::from_iter(target.fields_for_key(key).map(|field| field.fact));
     // Without merging, an edit of any field can replace the object.
     facts.extend(cx.has_older_member().then(|| is_edited(target.name())));
     reading.check_conflict(outcome, 409, &facts)
@@ -102,19 +123,19 @@ fn as_text(value: &Value) -> String {
     }
 }
 
-async fn rewrite(cx: &Client, target: Target) -> Outcome {
+async fn write_stale_object(cx: &Client, target: EditedObject) -> Outcome {
     let (path, is_section) = match target {
         App(app) => (format!("/api/admin/clients/{app}"), false),
         User(user) => (format!("/api/admin/users/{user}"), false),
         _ => (format!("/api/admin/settings/{}", target.name()), true),
     };
-    let (key, difference) = cx.one_of(&target.differences());
+    let (key, difference) = cx.choose(&target.differences());
     let reading = StaleRead::new(cx, target, &path).await?;
     let (body, tag) = (reading.page.json()?, reading.page.header("etag"));
     verify(!tag.is_empty(), "the response has no ETag")?;
     let shown = if is_section { &body["values"] } else { &body };
     let mut fields: Value = target.differences().into_iter().map(|(key, _)| (key, shown[key].clone())).collect();
-    fields[key] = difference.toggle(&shown[key], &target.original()[key]);
+    fields[key] = difference.toggle_patch(&shown[key], &target.original()[key]);
     let mut request = with_json(Method::PATCH, &path, &if is_section { json!({ "values": fields }) } else { fields });
     request.headers.push(("if-match", tag.to_owned()));
     let outcome = reading.write(key, difference, &shown[key], request).await;

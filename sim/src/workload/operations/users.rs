@@ -1,4 +1,4 @@
-//! Administrators manage users and groups.
+//! Workload operations in which administrators manage users and groups.
 
 use symbolon_core::admin::*;
 use symbolon_core::request::Actor;
@@ -8,40 +8,49 @@ use super::sessions::PASSWORD;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-user", 1, "CALLER adds USER", |cx| Box::pin(async { add(&cx.admin().await?, cx.user).await }))
-        .after(&["delete-user"])
-        .users(LOCAL_USERS),
-    operation("delete-user", 1, "CALLER deletes USER", |cx| Box::pin(delete(cx))).users(LOCAL_USERS),
-    operation("disable-user", 2, "CALLER disables or enables USER", |cx| Box::pin(disable(cx))).users(USERS),
-    operation("offboard-now", 1, "CALLER offboards USER", |cx| Box::pin(offboard(cx))).users(USERS),
-    operation("set-password", 1, "CALLER sets USER's password", |cx| Box::pin(set_password(cx))).users(LOCAL_USERS),
-    operation("end-sessions", 2, "CALLER signs USER out everywhere", |cx| Box::pin(end_sessions(cx))).users(USERS),
-    operation("rename-user", 1, "CALLER renames USER", |cx| Box::pin(rename(cx))).users(LOCAL_USERS),
-    operation("change-group", 3, "CALLER moves USER into or out of staff", |cx| Box::pin(toggle(cx, STAFF)))
-        .users(USERS),
-    operation("change-role", 2, "CALLER grants or withdraws USER's role", |cx| {
-        Box::pin(toggle(cx, role_of(cx.user)))
+    operation("add-user", 1, "CALLER adds USER", |cx| {
+        Box::pin(async { add_user(&cx.admin().await?, cx.user).await })
     })
-    .users(LOCAL_USERS),
+    .after(&["delete-user"])
+    .for_users(LOCAL_USERS),
+    operation("delete-user", 1, "CALLER deletes USER", |cx| Box::pin(delete(cx))).for_users(LOCAL_USERS),
+    operation("disable-user", 2, "CALLER disables or enables USER", |cx| Box::pin(toggle_disabled(cx)))
+        .for_users(USERS),
+    operation("offboard-now", 1, "CALLER offboards USER", |cx| Box::pin(offboard(cx))).for_users(USERS),
+    operation("set-password", 1, "CALLER sets USER's password", |cx| Box::pin(set_password(cx)))
+        .for_users(LOCAL_USERS),
+    operation("end-sessions", 2, "CALLER signs USER out everywhere", |cx| Box::pin(end_sessions(cx)))
+        .for_users(USERS),
+    operation("rename-user", 1, "CALLER renames USER", |cx| Box::pin(rename_user(cx))).for_users(LOCAL_USERS),
+    operation("change-group", 3, "CALLER moves USER into or out of staff", |cx| {
+        Box::pin(toggle_membership(cx, STAFF))
+    })
+    .for_users(USERS),
+    operation("change-role", 2, "CALLER grants or withdraws USER's role", |cx| {
+        Box::pin(toggle_membership(cx, role_of(cx.user)))
+    })
+    .for_users(LOCAL_USERS),
     operation("recreate-group", 1, "CALLER deletes and re-creates staff", |cx| Box::pin(recreate_group(cx))),
 ];
 
 fn role_of(user: &str) -> &'static str {
-    if user == DESK { HELPERS } else { ADMINS }
+    if user == HELP_DESK { HELPERS } else { ADMINS }
 }
 
 impl Client {
     pub(super) fn new_password(&self) -> String {
-        format!("violet harbor quartz {}", self.serial())
+        format!("violet harbor quartz {}", self.next_serial())
     }
 
     pub(super) fn issue_password(&self, user: &'static str, secret: &str) {
-        self.issue(PASSWORD.of(user, secret).ends_with([identity(user), password(user)]).needs(is_active(user)));
+        self.record_issued(
+            PASSWORD.issued_to(user, secret).ends_with([identity(user), password(user)]).requires(is_active(user)),
+        );
     }
 
     /// The value for a switch: usually the opposite of its present one.
-    pub(super) fn toggled(&self, fact: Condition) -> bool {
-        self.expects(fact).is_some_and(|value| !value) != (self.once_in(8) && self.is_varied)
+    pub(super) fn toggled_value(&self, fact: Condition) -> bool {
+        self.expects(fact).is_some_and(|value| !value) != (self.one_in(8) && self.is_varied)
     }
 }
 
@@ -50,7 +59,7 @@ impl Request<'_> {
     /// It is disabled if its predecessor was disabled and deleted concurrently, as `docs/concepts/limitations.md` states.
     pub(super) fn creates_user(self, user: &str, groups: &[&str]) -> Self {
         self.may_revoke([identity(user), account(user)])
-            .may_revoke(signed_out(user))
+            .may_revoke(sign_out_scopes(user))
             .resets_user(user, groups)
             .sets(exists(user), true)
             .chooses_password(user)
@@ -70,14 +79,14 @@ impl Request<'_> {
     }
 
     pub(super) fn sets_password(self, user: &str) -> Self {
-        self.revokes(signed_out(user)).replaces([password(user)]).chooses_password(user)
+        self.revokes(sign_out_scopes(user)).replaces([password(user)]).chooses_password(user)
     }
 }
 
-pub(super) async fn add(admin: &Admin<'_>, user: &'static str) -> Outcome {
+pub(super) async fn add_user(admin: &Admin<'_>, user: &'static str) -> Outcome {
     let (cx, secret) = (admin.cx, admin.cx.new_password());
     let groups =
-        Vec::from_iter([ROOT, DESK].contains(&user).then(|| role_of(user)).or((user == "jan").then_some(STAFF)));
+        Vec::from_iter([ROOT, HELP_DESK].contains(&user).then(|| role_of(user)).or((user == "jan").then_some(STAFF)));
     let profile = json!({ "name": user, "email": format!("{user}@example.org"), "email_verified": true });
     let mut body = profile.clone();
     (body["username"], body["password"], body["groups"]) = (json!(user), json!(secret), json!(groups));
@@ -85,33 +94,36 @@ pub(super) async fn add(admin: &Admin<'_>, user: &'static str) -> Outcome {
     let question =
         AddUser { name: user.into(), profile, groups: groups.iter().map(|it| (*it).into()).collect(), password };
     let request = admin.request().needs(!exists(user)).creates_user(user, &groups);
-    request.send(admin.change(question, api("POST users", body))).await?;
+    request.send(admin.send_change(question, api_route("POST users", body))).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
 
 async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api(format!("DELETE users/{user}"), Value::Null).or_page(format!("people/{user}/delete"));
+    let route = api_route(format!("DELETE users/{user}"), Value::Null).or_page(format!("people/{user}/delete"));
     let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
-    let request = request.revokes(signed_out(user)).replaces([identity(user), account(user)]);
-    request.send(admin.change(DeleteUser { name: user.into() }, route)).await
+    let request = request.revokes(sign_out_scopes(user)).replaces([identity(user), account(user)]);
+    request.send(admin.send_change(DeleteUser { name: user.into() }, route)).await
 }
 
-async fn disable(cx: &Client) -> Outcome {
-    let (admin, user, disabled) = (cx.admin().await?, cx.user, cx.toggled(is_disabled(cx.user)));
+async fn toggle_disabled(cx: &Client) -> Outcome {
+    let (admin, user, disabled) = (cx.admin().await?, cx.user, cx.toggled_value(is_disabled(cx.user)));
     let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
-    let route = api(format!("{method} users/{user}/disabled"), Value::Null).or_page(format!("people/{user}/{page}"));
-    let ended = signed_out(user).into_iter().chain([account(user)]).filter(|_| disabled);
+    let route =
+        api_route(format!("{method} users/{user}/disabled"), Value::Null).or_page(format!("people/{user}/{page}"));
+    let ended = sign_out_scopes(user).into_iter().chain([account(user)]).filter(|_| disabled);
     let request = admin.request().changes(is_disabled(user), disabled).revokes(ended);
     let request = request.may_revoke([account(user), app_passwords(user)].into_iter().filter(|_| !disabled));
-    request.send(admin.change(SetDisabled { name: user.into(), disabled }, route)).await
+    request.send(admin.send_change(SetDisabled { name: user.into(), disabled }, route)).await
 }
 
 async fn offboard(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api(format!("PUT users/{user}/offboarding"), json!({})).or_page(format!("people/{user}/offboard"));
-    let request = admin.request().changes(is_disabled(user), true).revokes(signed_out(user)).revokes([account(user)]);
+    let route =
+        api_route(format!("PUT users/{user}/offboarding"), json!({})).or_page(format!("people/{user}/offboard"));
+    let request =
+        admin.request().changes(is_disabled(user), true).revokes(sign_out_scopes(user)).revokes([account(user)]);
     let question = |actor: Actor| OffboardUser { name: user.into(), by: actor.to_string() };
     request.send(admin.call(question, route)).await.map(drop)
 }
@@ -120,33 +132,38 @@ pub(super) async fn set_password(cx: &Client) -> Outcome {
     let (admin, user, secret) = (cx.admin().await?, cx.user, cx.new_password());
     let question =
         EditUser { name: user.into(), profile: json!({}), password: Some(Password::Plain(secret.clone().into())) };
-    let route = api(format!("PATCH users/{user}"), json!({ "password": secret }));
-    admin.request().sets(is_edited(user), true).sets_password(user).send(admin.change(question, route)).await?;
+    let route = api_route(format!("PATCH users/{user}"), json!({ "password": secret }));
+    admin.request().sets(is_edited(user), true).sets_password(user).send(admin.send_change(question, route)).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
 
 async fn end_sessions(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api(format!("DELETE users/{user}/sessions"), Value::Null).or_page(format!("people/{user}/sessions"));
-    admin.request().revokes(signed_out(user)).send(admin.change(EndSessions { user: user.into() }, route)).await
+    let route =
+        api_route(format!("DELETE users/{user}/sessions"), Value::Null).or_page(format!("people/{user}/sessions"));
+    admin
+        .request()
+        .revokes(sign_out_scopes(user))
+        .send(admin.send_change(EndSessions { user: user.into() }, route))
+        .await
 }
 
 /// Users compete for two new names. A rename revokes nothing, and the original name keeps working.
-async fn rename(cx: &Client) -> Outcome {
-    let (admin, user, name) = (cx.admin().await?, cx.user, cx.one_of(&["jo", "joan", cx.user]));
-    let route = api(format!("PUT users/{user}/name"), json!({ "name": name }));
+async fn rename_user(cx: &Client) -> Outcome {
+    let (admin, user, name) = (cx.admin().await?, cx.user, cx.choose(&["jo", "joan", cx.user]));
+    let route = api_route(format!("PUT users/{user}/name"), json!({ "name": name }));
     let route = route.or_button(format!("people/{user}/rename"), format!("name={name}"));
     admin
         .request()
         .sets(is_edited(user), true)
         .chooses_password(user)
-        .send(admin.change(RenameUser { user: user.into(), name: name.into() }, route))
+        .send(admin.send_change(RenameUser { user: user.into(), name: name.into() }, route))
         .await
 }
 
-async fn toggle(cx: &Client, group: &str) -> Outcome {
-    let (admin, belongs) = (cx.admin().await?, cx.toggled(is_member(cx.user, group)));
+async fn toggle_membership(cx: &Client, group: &str) -> Outcome {
+    let (admin, belongs) = (cx.admin().await?, cx.toggled_value(is_member(cx.user, group)));
     set_membership(&admin, admin.request(), group, belongs).await
 }
 
@@ -154,7 +171,7 @@ pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, grou
     let user = admin.cx.user;
     let (method, field, page) =
         if belongs { ("PUT", "join", "administrator") } else { ("DELETE", "leave", "dismiss") };
-    let route = api(format!("{method} users/{user}/groups/{group}"), Value::Null);
+    let route = api_route(format!("{method} users/{user}/groups/{group}"), Value::Null);
     let route = match group {
         ADMINS => route.or_page(format!("people/{user}/{page}")),
         HELPERS if belongs => route.or_page(format!("people/{user}/help-desk")),
@@ -163,18 +180,18 @@ pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, grou
     let request = if group == ADMINS { request.sets(is_appointed(user), belongs) } else { request };
     let request =
         request.changes(is_member(user, group), belongs).replaces((!belongs).then(|| membership(user, group)));
-    request.send(admin.change(SetMembership { user: user.into(), group: group.into(), belongs }, route)).await
+    request.send(admin.send_change(SetMembership { user: user.into(), group: group.into(), belongs }, route)).await
 }
 
 pub(super) async fn add_group(admin: &Admin<'_>, group: &str) -> Outcome {
     let question = EditGroup { name: group.into(), fields: json!({}) };
-    admin.request().send(admin.change(question, api(format!("PUT groups/{group}"), json!({})))).await
+    admin.request().send(admin.send_change(question, api_route(format!("PUT groups/{group}"), json!({})))).await
 }
 
 async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    let route = api("DELETE groups/staff", Value::Null).or_page("groups/staff/delete".into());
+    let route = api_route("DELETE groups/staff", Value::Null).or_page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
-    tolerate(request.send(admin.change(DeleteGroup { name: STAFF.into() }, route)).await)?;
+    ignore_refusal(request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
     add_group(&admin, STAFF).await
 }

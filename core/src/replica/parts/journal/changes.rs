@@ -27,7 +27,7 @@ impl Journal {
     pub fn write(&mut self, key: CellId, value: Value, stamp: Hlc) {
         let id = self.replica_id();
         self.head.cells.write(id, key.clone(), value, stamp);
-        self.touch(key, id);
+        self.mark_cell_dirty(key, id);
     }
 
     /// Removes a cell in this replica's name; false if nothing was live.
@@ -35,14 +35,14 @@ impl Journal {
         let id = self.replica_id();
         let removed = self.head.cells.remove(id, &key, stamp).is_some();
         if removed {
-            self.touch(key, id);
+            self.mark_cell_dirty(key, id);
         }
         removed
     }
 
-    fn touch(&mut self, key: CellId, id: ReplicaId) {
+    fn mark_cell_dirty(&mut self, key: CellId, id: ReplicaId) {
         self.touch_dependents(&key);
-        self.head.note_settings(&key);
+        self.head.update_settings_index(&key);
         self.pending.cells.insert(key);
         self.pending.vector.insert(id);
         self.pending.triggers.local = true;
@@ -52,36 +52,36 @@ impl Journal {
     fn touch_dependents(&mut self, key: &CellId) {
         self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
-        self.head.note_aliases(key);
+        self.head.update_user_name_index(key);
         // The first and the last claim mapping change which members are outdated.
         let had_mappings = self.head.is_of_mapping_app(key);
-        self.head.note_merge(key);
+        self.head.update_merge_index(key);
         self.pending.keys |= had_mappings || self.head.is_of_mapping_app(key);
     }
 
-    /// Merges a delta that was checked. The caller then records its changes with [`Journal::touch_merged`].
+    /// Merges a delta that was checked. The caller then records its changes with [`Journal::mark_merged_dirty`].
     pub fn merge(&mut self, delta: Delta<CellId, Value>) -> Result<Changes<CellId>, Reject> {
         self.head.cells.merge(delta).map_err(|_| Reject::Forged)
     }
 
     /// Records the cells and vector entries that a merge changed, so that they are written.
-    pub fn touch_merged(&mut self, cells: Vec<CellId>, before: &VersionVector) {
+    pub fn mark_merged_dirty(&mut self, cells: Vec<CellId>, before: &VersionVector) {
         cells.iter().for_each(|key| self.touch_dependents(key));
         perform!(SettingsAppliedOnlyLocally, {
-            cells.iter().for_each(|key| self.head.note_settings(key));
+            cells.iter().for_each(|key| self.head.update_settings_index(key));
         });
         self.pending.cells.extend(cells);
-        self.touch_vector(before, false);
+        self.mark_vector_dirty(before, false);
     }
 
     /// Records the vector entries that changed since `before`. The rows of incarnations that were closed are deleted.
-    fn touch_vector(&mut self, before: &VersionVector, local: bool) {
+    fn mark_vector_dirty(&mut self, before: &VersionVector, local: bool) {
         for (replica, seq) in self.head.cells.vector().changes_since(before) {
             self.pending.vector.insert(replica);
             let closed = before.incarnations(replica.node).filter(|known| seq == MAX_SEQ && *known < replica);
             for known in closed.collect::<Vec<_>>() {
                 self.marks.remove(&known);
-                self.put(Table::Marks, row::mark_key(known), None);
+                self.put_row(Table::Marks, row::mark_key(known), None);
             }
         }
         self.pending.meta = true;
@@ -93,7 +93,7 @@ impl Journal {
     pub fn close_incarnations(&mut self, last: ReplicaId) {
         let before = self.head.cells.vector().clone();
         self.head.cells.close(last);
-        self.touch_vector(&before, true);
+        self.mark_vector_dirty(&before, true);
     }
 
     /// Drops the tombstones that are older than `horizon`, and those covered by the given vector, which all nodes
@@ -122,8 +122,8 @@ impl Journal {
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
             self.purged.entries.remove(&id);
             perform!(RevocationNotStored, {
-                let value = self.head.entries.get(&id).map(|value| row::entry(expiry, value));
-                self.put(Table::Expiring, row::entry_key(id), value);
+                let value = self.head.entries.get(&id).map(|value| row::encode_entry(expiry, value));
+                self.put_row(Table::Expiring, row::entry_key(id), value);
             });
             self.pending.roster |= id.kind == EntryKind::STATEMENT;
             let triggers = &mut self.pending.triggers;
@@ -144,7 +144,7 @@ impl Journal {
         let added = self.add_entry(expiry, id, value, false);
         if added && !known {
             let mut values: Vec<(Wall, EntryId)> =
-                self.head.entries.range(id.values()).map(|(id, expiry)| (expiry, *id)).collect();
+                self.head.entries.range(id.value_id_range()).map(|(id, expiry)| (expiry, *id)).collect();
             values.sort_unstable();
             for (_, id) in &values[..values.len().saturating_sub(MAX_UNKNOWN_VALUES)] {
                 self.forget_entry(*id);
@@ -156,14 +156,14 @@ impl Journal {
     /// Removes an entry locally, without a tombstone.
     fn forget_entry(&mut self, id: EntryId) {
         self.head.entries.remove(&id);
-        self.put(Table::Expiring, row::entry_key(id), None);
+        self.put_row(Table::Expiring, row::entry_key(id), None);
     }
 
     /// Handles the entries that expire after `latest`, which only a wrong clock can have made, and which peers refuse.
     /// Cutoffs and membership statements also apply to what existed before, so they get an earlier expiry. The others
     /// are removed.
     pub fn limit_expiries(&mut self, latest: Wall) {
-        for id in self.head.entries.beyond(latest) {
+        for id in self.head.entries.expiring_after(latest) {
             let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT);
             let value = self.head.entries.get(&id).filter(|_| is_kept).cloned();
             self.forget_entry(id);
@@ -175,7 +175,7 @@ impl Journal {
 
     /// Puts the record of a node in place of the one that is known.
     pub fn put_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
-        self.put(Table::Records, row::record_key(record.node), Some(row::record(&record)));
+        self.put_row(Table::Records, row::record_key(record.node), Some(row::encode_record(&record)));
         self.pending.records = true;
         let node = record.node;
         self.pending.roster |= self.head.roster.is_member(node) && !self.head.pinned.contains_key(&node);
@@ -185,7 +185,7 @@ impl Journal {
         self.pending.keys |= !same;
         let before = self.head.nodes.insert(node, record);
         if let Some(before) = before {
-            self.keep_former(before, now);
+            self.retain_previous_record(before, now);
         }
         self.prune_former(Some(node), now);
     }
@@ -210,20 +210,20 @@ impl Journal {
     }
 
     /// Requests that the roster is applied to the pinned peers before this event's write.
-    pub fn touch_roster(&mut self) {
+    pub fn mark_roster_dirty(&mut self) {
         self.pending.roster = true;
     }
 
     /// Pins a peer.
     pub fn put_pinned(&mut self, peer: Arc<PinnedPeer>) {
-        self.put(Table::Pinned, peer.node.0.to_vec(), Some(row::pinned(&peer)));
+        self.put_row(Table::Pinned, peer.node.0.to_vec(), Some(row::encode_pinned(&peer)));
         self.head.pinned.insert(peer.node, peer);
     }
 
     /// Unpins a peer; `None` if the node was not pinned.
     pub fn drop_pinned(&mut self, node: NodeId) -> Option<Arc<PinnedPeer>> {
         let peer = self.head.pinned.remove(&node)?;
-        self.put(Table::Pinned, node.0.to_vec(), None);
+        self.put_row(Table::Pinned, node.0.to_vec(), None);
         Some(peer)
     }
 
@@ -239,35 +239,35 @@ impl Journal {
         mutate!(SecretInRow, {
             sealed = secret.map(<[u8]>::to_vec);
         });
-        self.put(Table::Secrets, key, sealed);
+        self.put_row(Table::Secrets, key, sealed);
     }
 
     /// Adds an audit entry in the same write as the change. The replica never reads it back.
     pub fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
-        let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::of(now.0 as i64, &bytes));
+        let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::from_encoded(now.0 as i64, &bytes));
         if replicated.is_some() && trigger(Mutant::AuditEntryNotSent, self.head.supports(Capability::AUDIT_LOG)) {
             self.head.recent_audit.push(now, &bytes);
             self.pending.triggers.local = true;
         }
         let key = replicated.map_or_else(|| audit::key(now, self.pending.rows.len()), AuditKey::to_bytes);
-        self.put(Table::Audit, key, Some(bytes));
+        self.put_row(Table::Audit, key, Some(bytes));
     }
 
     /// Stores a peer's audit entry, unless it is invalid.
     pub fn copy_audit_entry(&mut self, at: Wall, line: &[u8]) {
         if let Some((key, line)) = stored_form(at.0 as i64, line, self.head.identity.node) {
-            self.put(Table::Audit, key.to_bytes(), Some(line));
+            self.put_row(Table::Audit, key.to_bytes(), Some(line));
         }
     }
 
     /// Forces a write of the meta row, even if no cell changed.
-    pub fn touch_meta(&mut self) {
+    pub fn mark_meta_dirty(&mut self) {
         self.pending.meta = true;
     }
 
     /// Has the token keys determined again although no cell changed, for example after a change of the allowlist.
-    pub fn touch_keys(&mut self) {
+    pub fn mark_keys_dirty(&mut self) {
         self.pending.keys = true;
         self.pending.meta = true;
     }
@@ -279,7 +279,7 @@ impl Journal {
     }
 
     /// Puts a row; without a value it is deleted.
-    pub fn put(&mut self, table: Table, key: Vec<u8>, value: Option<Vec<u8>>) {
+    pub fn put_row(&mut self, table: Table, key: Vec<u8>, value: Option<Vec<u8>>) {
         self.pending.rows.push(Row { table, key, value });
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::Journal;
-use super::digests::Digests;
+use super::digests::ViewDigests;
 use crate::config::Config;
 use crate::crdt::Incarnation;
 use crate::replica::WriteId;
@@ -25,8 +25,8 @@ impl Journal {
         next.wrapping.sealing =
             next.wrapping.keys.iter().position(|key| Some(key.id) == sealing).or(next.wrapping.sealing);
         self.digests = match self.number {
-            0 => Digests::new(&view),
-            _ => Digests::update(&view, &self.durable, std::mem::take(&mut self.digests)),
+            0 => ViewDigests::new(&view),
+            _ => ViewDigests::update(&view, &self.durable, std::mem::take(&mut self.digests)),
         };
         self.durable = view;
         self.number = id.0;
@@ -50,7 +50,7 @@ impl Journal {
     }
 
     /// Sets the clock readings by which the pending state is judged.
-    pub fn note_reading(&mut self, now: Now) {
+    pub fn set_clock_reading(&mut self, now: Now) {
         self.head.read = now;
     }
 
@@ -66,7 +66,7 @@ impl Journal {
     }
 
     /// Records that this node has received the changes that it missed while it was away.
-    pub fn catch_up(&mut self, now: Now) {
+    pub fn mark_caught_up(&mut self, now: Now) {
         self.head.is_caught_up = true;
         Arc::make_mut(&mut self.durable).is_caught_up = true;
         self.republish(now);
@@ -80,7 +80,7 @@ impl Journal {
     }
 
     /// Records that this node may have lost data that peers still have.
-    pub fn fall_behind(&mut self, now: Now) {
+    pub fn mark_behind(&mut self, now: Now) {
         self.head.is_caught_up = false;
         Arc::make_mut(&mut self.durable).is_caught_up = false;
         self.republish(now);
@@ -134,7 +134,7 @@ impl Journal {
     }
 
     /// Chooses the wrapping key that encrypts new cookies, by its index. The published view uses it at once if it has the key already.
-    pub fn choose_sealing(&mut self, sealing: Option<usize>) {
+    pub fn choose_sealing_key(&mut self, sealing: Option<usize>) {
         self.head.wrapping.sealing = sealing;
         let chosen = sealing.and_then(|index| self.head.wrapping.keys.get(index)).map(|key| key.id);
         let durable = self.durable.wrapping.keys.iter().position(|key| Some(key.id) == chosen);

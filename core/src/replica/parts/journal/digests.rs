@@ -8,7 +8,7 @@ use crate::state::View;
 
 /// Digests of one view.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Digests {
+pub(super) struct ViewDigests {
     /// The digest of the (node, version) pairs of all records, including those of former incarnations.
     pub records: Digest,
     /// The digest of the expiring entries, once a round has asked for it. It takes time for each epoch that has
@@ -16,26 +16,26 @@ pub(super) struct Digests {
     expiring: OnceLock<Digest>,
 }
 
-impl Digests {
+impl ViewDigests {
     /// The digests of a view. `known` are those of the `earlier` view, and stay where nothing has changed.
-    pub fn update(view: &View, earlier: &View, known: Digests) -> Digests {
+    pub fn update(view: &View, earlier: &View, known: ViewDigests) -> ViewDigests {
         let same_set = view.entries.arrivals_end() == earlier.entries.arrivals_end()
-            && view.entries.mark() == earlier.entries.mark();
+            && view.entries.purge_mark() == earlier.entries.purge_mark();
         let same_records = view.nodes.ptr_eq(&earlier.nodes) && view.former.ptr_eq(&earlier.former);
-        Digests {
+        ViewDigests {
             records: if same_records { known.records } else { records_digest(view) },
             expiring: if same_set { known.expiring } else { OnceLock::new() },
         }
     }
 
     /// Computes the digests of the first view.
-    pub fn new(view: &View) -> Digests {
-        Digests { records: records_digest(view), expiring: OnceLock::new() }
+    pub fn new(view: &View) -> ViewDigests {
+        ViewDigests { records: records_digest(view), expiring: OnceLock::new() }
     }
 
     /// The digest of the expiring entries whose kinds this build knows, made from the digests of their epochs. `view` is the one that these
     /// digests belong to.
-    pub fn expiring(&self, view: &View) -> Digest {
+    pub fn expiring_entries_digest(&self, view: &View) -> Digest {
         *self.expiring.get_or_init(|| expiring_digest(view, view.entry_kinds()))
     }
 }

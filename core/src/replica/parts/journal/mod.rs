@@ -4,12 +4,12 @@
 mod changes;
 mod derived;
 mod digests;
-mod former_records;
+mod previous_records;
 mod purged;
 mod write_queue;
 
 pub use changes::MAX_ENTRY_AHEAD;
-pub use former_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
+pub use previous_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 pub use purged::PurgedEntries;
 pub use write_queue::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 
@@ -26,8 +26,8 @@ use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
 use crate::state::{CellId, NodeRecord, View};
 use crate::time::Wall;
 use crate::wire::mark::Mark;
-use crate::wire::row::{self, Meta};
-use digests::Digests;
+use crate::wire::row::{self, MetaRow};
+use digests::ViewDigests;
 use write_queue::{WriteQueue, WriteTriggers};
 
 /// The state of a replica, and the writes that make it durable.
@@ -46,7 +46,7 @@ pub struct Journal {
     /// True if a part of the durable view that is not stored has changed, so that the view has to be published again.
     republish: bool,
     /// Digests of the durable view.
-    digests: Digests,
+    digests: ViewDigests,
     /// The signed mark of each entry of the version vector. Those of this node are signed when they are first needed.
     marks: OrdMap<ReplicaId, Mark>,
     writes: WriteQueue,
@@ -130,7 +130,7 @@ impl Journal {
             head,
             number: 0,
             republish: false,
-            digests: Digests::default(),
+            digests: ViewDigests::default(),
             marks,
             writes: WriteQueue::default(),
             failed: None,
@@ -162,7 +162,7 @@ impl Journal {
 
     /// The digest of the durable expiring entries that this build knows.
     pub fn expiring_digest(&self) -> Digest {
-        self.digests.expiring(&self.durable)
+        self.digests.expiring_entries_digest(&self.durable)
     }
 
     /// The replica ID under which this node writes.
@@ -225,7 +225,7 @@ impl Journal {
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     /// `local` has the fields of the meta row that the journal does not know.
-    pub fn close(&mut self, local: Meta) -> CloseOutcome {
+    pub fn close(&mut self, local: MetaRow) -> CloseOutcome {
         let PendingChanges {
             cells,
             vector,
@@ -267,12 +267,12 @@ impl Journal {
 
     /// Records a disk failure, after which nothing is written any more. Returns everything that waited, or `None` if the failure was
     /// known.
-    pub fn fail(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
+    pub fn record_disk_failure(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
         if self.failed.is_some() {
             return None;
         }
         self.failed = Some(reason.into());
-        Some(self.writes.fail())
+        Some(self.writes.abort_all())
     }
 
     /// The signed marks of all entries of the durable version vector.
@@ -288,9 +288,9 @@ impl Journal {
     }
 
     fn cell_row(&self, key: &CellId) -> Row {
-        let (row, value) = (row::cell_key(key), self.head.cells.get(key).map(row::cell));
+        let (row, value) = (row::cell_key(key), self.head.cells.get(key).map(row::encode_cell));
         let value = match trigger(Mutant::SecretInRow, key.collection.is_secret()) {
-            true => value.map(|cell| row::sealed_cell(&self.keys.seal_cell(&self.crypto, &row, &cell))),
+            true => value.map(|cell| row::encode_encrypted_cell(&self.keys.seal_cell(&self.crypto, &row, &cell))),
             false => value,
         };
         Row { table: Table::Cells, key: row, value }
@@ -299,18 +299,18 @@ impl Journal {
     fn mark_row(&self, replica: ReplicaId) -> Row {
         let seq = self.head.cells.vector().get(replica);
         let signed = self.marks.get(&replica).map(|mark| (mark.seq, mark.signature));
-        Row { table: Table::Marks, key: row::mark_key(replica), value: Some(row::mark(seq, signed)) }
+        Row { table: Table::Marks, key: row::mark_key(replica), value: Some(row::encode_mark(seq, signed)) }
     }
 
-    fn meta_row(&self, local: Meta) -> Row {
-        let meta = Meta {
+    fn meta_row(&self, local: MetaRow) -> Row {
+        let meta = MetaRow {
             incarnation: self.head.identity.incarnation,
             floor: self.head.cells.floor().iter().collect(),
             digest: store_digest(self.head.cells.root(), self.head.cells.vector()),
-            purge_mark: self.head.entries.mark(),
+            purge_mark: self.head.entries.purge_mark(),
             deleted_until: Some(self.purged.deleted_until),
             ..local
         };
-        Row { table: Table::Meta, key: row::META_KEY.to_vec(), value: Some(row::meta(&meta)) }
+        Row { table: Table::Meta, key: row::META_KEY.to_vec(), value: Some(row::encode_meta(&meta)) }
     }
 }

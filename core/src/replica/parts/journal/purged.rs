@@ -28,7 +28,7 @@ impl Journal {
 
     /// Purges the entries that expire at or before `mark`, and deletes those that were purged long enough ago.
     pub fn purge_entries(&mut self, mark: Wall) {
-        if mark <= self.head.entries.mark() {
+        if mark <= self.head.entries.purge_mark() {
             return;
         }
         let before = self.head.entries.clone();
@@ -41,7 +41,7 @@ impl Journal {
         // Unauthenticated devices can request user codes, which revoke nothing.
         let is_over = |id: &EntryId, entry: &mut (Wall, _)| entry.0 <= until || id.kind == EntryKind::USER_CODE;
         for (id, _) in self.purged.entries.extract_if(.., is_over).collect::<Vec<_>>() {
-            self.put(Table::Expiring, row::entry_key(id), None);
+            self.put_row(Table::Expiring, row::entry_key(id), None);
         }
         self.pending.meta = true;
     }

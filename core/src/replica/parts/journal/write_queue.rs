@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::config::MAX_WAITING;
-use crate::crdt::{Cursor, NodeId, VersionVector};
+use crate::crdt::{ArrivalCursor, NodeId, VersionVector};
 use crate::gossip::{ExchangeId, Gossip, Peer, PeerDigests};
 use crate::replica::expulsion_notice::ExpelledPeer;
-use crate::replica::requests::OpenQuestion;
+use crate::replica::requests::UndecidedRequest;
 use crate::replica::{CallId, Fact, WriteId};
-use crate::request::{AnyAnswer, WriteConcern};
+use crate::request::{AnyResponse, WriteConcern};
 use crate::state::View;
 use crate::time::Tick;
 use crate::wire::message::Nonce;
@@ -31,9 +31,9 @@ pub enum DeferredEffect {
 /// What happens once enough nodes have stored a change.
 pub enum Continuation {
     /// This response is sent to the caller.
-    Answer(AnyAnswer),
-    /// The question is decided again.
-    Decide(Box<OpenQuestion>),
+    Answer(AnyResponse),
+    /// The request is evaluated again.
+    Decide(Box<UndecidedRequest>),
 }
 
 /// The reasons to contact peers, or to run maintenance, after a write.
@@ -102,7 +102,7 @@ impl WriteQueue {
     }
 
     /// Gives up all open writes after a disk failure. Returns everything that waited for them.
-    pub fn fail(&mut self) -> Vec<DeferredEffect> {
+    pub fn abort_all(&mut self) -> Vec<DeferredEffect> {
         self.waiting = 0;
         self.in_flight.drain(..).flat_map(|entry| entry.deferred).collect()
     }
@@ -130,7 +130,7 @@ pub struct ChangeScope {
 
 impl ChangeScope {
     /// Whether anything changed at all.
-    pub fn changed(self) -> bool {
+    pub fn has_changes(self) -> bool {
         self != ChangeScope::default()
     }
 }
@@ -152,7 +152,7 @@ pub struct AckRequirement {
     /// These operations.
     pub vector: VersionVector,
     /// The peer must hold the expiring entries up to this cursor.
-    pub arrivals: Cursor,
+    pub arrivals: ArrivalCursor,
     /// The peer must hold this version of this node's record.
     pub record: u64,
     /// The peer must have this node's audit entries up to this number.
@@ -165,7 +165,7 @@ impl AckRequirement {
     /// The peers that acknowledged all of the needed data.
     pub fn acked_peers(&self, gossip: &Gossip) -> Vec<NodeId> {
         let has_acked = |peer: &&Peer| {
-            let has_acked = peer.acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;
+            let has_acked = peer.has_acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;
             has_acked && peer.has_audit_entries(self.audit) && !(self.needs_peer_entries && peer.has_more_arrivals())
         };
         gossip.peers.values().filter(has_acked).map(|peer| peer.node).collect()

@@ -8,32 +8,32 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::LinkContext;
-use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
-use super::slots::Slots;
-use crate::callers::network;
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, HandshakeRole};
+use super::slots::HandshakeSlots;
+use crate::callers::client_network;
 use crate::net::dial::Stream;
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// The handshakes in flight. Each ends when the other half of its channel is dropped.
-type InFlight = Mutex<Slots<oneshot::Sender<()>>>;
+type InFlight = Mutex<HandshakeSlots<oneshot::Sender<()>>>;
 
 /// Accepts links until `stop` becomes true, then ends them.
-pub(super) async fn accept(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
+pub(super) async fn accept_links(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let slots = Arc::new(InFlight::default());
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
             biased;
-            () = stopped(&mut stop) => return,
+            () = wait_for_stop(&mut stop) => return,
             Some(_) = connections.join_next() => continue,
             accepted = context.sessions.accept() => accepted,
         };
         match accepted {
             Ok((stream, from)) => {
-                connections.spawn(connection(context.clone(), stream, from, slots.clone()));
+                connections.spawn(handle_connection(context.clone(), stream, from, slots.clone()));
             }
             Err(problem) => {
                 tracing::warn!(%problem, "cannot accept a replica link connection");
@@ -43,9 +43,9 @@ pub(super) async fn accept(context: &Arc<LinkContext>, mut stop: watch::Receiver
     }
 }
 
-async fn connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
-    let ((end, ended), address) = (oneshot::channel(), network(from));
-    let slot = lock(&slots).take(address, context.is_known(address), end);
+async fn handle_connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
+    let ((end, ended), address) = (oneshot::channel(), client_network(from));
+    let slot = lock(&slots).acquire(address, context.is_known(address), end);
     let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
     let outcome = tokio::select! {
         biased;
@@ -54,13 +54,13 @@ async fn connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: Ip
             outcome.unwrap_or_else(|_| broken("the handshake timed out"))
         }
     };
-    lock(&slots).leave(slot);
+    lock(&slots).release(slot);
     match outcome {
-        Ok(opened) => context.run_link(Side::Responder, opened).await,
-        Err((peer, failed)) => context.handshakes.failed(Side::Responder, peer, &failed),
+        Ok(opened) => context.run_link(HandshakeRole::Responder, opened).await,
+        Err((peer, failed)) => context.handshakes.record_failure(HandshakeRole::Responder, peer, &failed),
     }
 }
 
-fn lock(slots: &InFlight) -> MutexGuard<'_, Slots<oneshot::Sender<()>>> {
+fn lock(slots: &InFlight) -> MutexGuard<'_, HandshakeSlots<oneshot::Sender<()>>> {
     slots.lock().unwrap_or_else(PoisonError::into_inner)
 }

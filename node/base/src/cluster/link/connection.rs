@@ -18,7 +18,7 @@ use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
 use crate::ports::{NetError, Payload, PeerRequest};
 use crate::runtime::handle::{Handle, ReplyError};
-use crate::runtime::shutdown::stopped;
+use crate::runtime::shutdown::wait_for_stop;
 use crate::runtime::task;
 
 /// The size of the header before each frame, which holds the frame's kind, number and length.
@@ -63,12 +63,12 @@ struct OpenExchanges {
 
 impl OpenExchanges {
     /// Assigns a number to a request, unless the link is closing or the peer would refuse another request.
-    fn register(&mut self, answer: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
+    fn register_request(&mut self, response: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
         if self.is_closing || self.is_peer_closing || self.waiting.len() >= MAX_IN_FLIGHT {
             return None;
         }
         self.last = self.last.wrapping_add(1);
-        self.waiting.insert(self.last, answer);
+        self.waiting.insert(self.last, response);
         Some(self.last)
     }
 }
@@ -97,7 +97,7 @@ impl Link {
     }
 
     /// Ends the link at once.
-    pub fn end(&self) {
+    pub fn abort(&self) {
         self.ended.send_replace(true);
     }
 
@@ -113,7 +113,7 @@ impl Link {
     /// Queues a message that must not be dropped, and ends the link if it cannot be queued.
     fn enqueue(&self, message: Vec<u8>) {
         if self.outbox.try_send(message).is_err() {
-            self.end();
+            self.abort();
         }
     }
 
@@ -131,18 +131,18 @@ impl Link {
     /// Sends a frame, and waits for the answer; `None` if the link ended before, or accepts no frame now.
     pub async fn exchange(&self, request: &PeerRequest) -> Option<Result<Vec<u8>, NetError>> {
         let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         {
             // The lock is held until the frame is queued, so that no request follows the close announcement.
             let mut open = self.open();
-            let number = open.register(sender)?;
+            let number = open.register_request(sender)?;
             if self.outbox.try_send(with_header(REQUEST, number, frame)).is_err() {
                 open.waiting.remove(&number);
                 return None;
             }
         }
-        match tokio::time::timeout(request.timeout, answer).await {
-            Ok(Ok(answer)) => Some(answer.map_err(|reason| NetError {
+        match tokio::time::timeout(request.timeout, response).await {
+            Ok(Ok(response)) => Some(response.map_err(|reason| NetError {
                 status: reason.map(Reject::status),
                 reason,
                 problem: format!("rejected: {}", reason.map_or("unknown reason", Reject::name)),
@@ -151,7 +151,7 @@ impl Link {
             Err(_) => {
                 // The peer may have disappeared without closing the connection. If it is still running, a new link
                 // opens soon.
-                self.end();
+                self.abort();
                 let problem = format!("no response within {:?}", request.timeout);
                 Some(Err(NetError { status: None, reason: None, problem }))
             }
@@ -165,7 +165,7 @@ impl Link {
         let _guard = CloseGuard(self);
         tokio::select! {
             biased;
-            () = stopped(&mut ended) => Ok(()),
+            () = wait_for_stop(&mut ended) => Ok(()),
             outcome = self.read(reader, handle) => outcome,
             outcome = write(writer, &mut outbox.0) => outcome,
             () = self.close_timeout() => Ok(()),
@@ -198,14 +198,16 @@ impl Link {
                     Ok(permit) => {
                         self.open().answering += 1;
                         let (link, handle) = (self.clone(), handle.clone());
-                        task::spawn(async move { link.answer(number, frame, &handle, permit).await });
+                        task::spawn(async move { link.handle_request(number, frame, &handle, permit).await });
                     }
                     // The request is refused at once instead of waiting, since responses to this side's own requests
                     // may follow it.
                     Err(_) => self.enqueue(with_header(REFUSAL, number, Reject::Busy.name().as_bytes())),
                 },
-                RESPONSE => self.resolve(number, Ok(frame)),
-                REFUSAL => self.resolve(number, Err(std::str::from_utf8(&frame).ok().and_then(Reject::parse))),
+                RESPONSE => self.complete_request(number, Ok(frame)),
+                REFUSAL => {
+                    self.complete_request(number, Err(std::str::from_utf8(&frame).ok().and_then(Reject::parse)))
+                }
                 CLOSE => {
                     self.open().is_peer_closing = true;
                     self.close_gracefully();
@@ -216,9 +218,9 @@ impl Link {
         }
     }
 
-    /// Lets the replica answer a frame.
-    async fn answer(&self, number: u32, frame: Vec<u8>, handle: &Handle, permit: OwnedSemaphorePermit) {
-        let outcome = tokio::time::timeout(handle.frame_timeout(), handle.frame(frame)).await;
+    /// Passes a request frame to the replica, and sends its response.
+    async fn handle_request(&self, number: u32, frame: Vec<u8>, handle: &Handle, permit: OwnedSemaphorePermit) {
+        let outcome = tokio::time::timeout(handle.frame_timeout(), handle.deliver_frame(frame)).await;
         let outcome = outcome.unwrap_or(Err(ReplyError::Busy));
         // The permit is released before the response is sent, since the next request may follow at once.
         drop(permit);
@@ -227,20 +229,20 @@ impl Link {
             ReplyError::Busy => Reject::Busy,
             ReplyError::Stopped => Reject::Unavailable,
         });
-        let answer = match outcome {
+        let response = match outcome {
             Ok(frame) => with_header(RESPONSE, number, &frame),
             Err(reason) => with_header(REFUSAL, number, reason.name().as_bytes()),
         };
-        self.enqueue(answer);
+        self.enqueue(response);
         self.open().answering -= 1;
         self.close_if_drained();
     }
 
-    fn resolve(&self, number: u32, answer: Result<Vec<u8>, Option<Reject>>) {
+    fn complete_request(&self, number: u32, response: Result<Vec<u8>, Option<Reject>>) {
         // A response whose request is no longer pending came too late, and is ignored.
         let waiting = self.open().waiting.remove(&number);
         if let Some(waiting) = waiting {
-            waiting.send(answer).ok();
+            waiting.send(response).ok();
         }
         self.close_if_drained();
     }

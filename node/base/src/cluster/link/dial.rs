@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::link::{Party, reconnect_delay};
+use symbolon_core::link::{HandshakeParty, reconnect_delay};
 use symbolon_core::state::{PinnedPeer, View};
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
 use super::LinkContext;
-use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, Side};
-use crate::callers::network;
-use crate::runtime::shutdown::stopped;
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, HandshakeRole};
+use crate::callers::client_network;
+use crate::runtime::shutdown::wait_for_stop;
 
 /// The pause between two checks of the links.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,11 +31,11 @@ struct DialState {
 }
 
 /// Maintains the outgoing links until `stop` becomes true.
-pub(super) async fn maintain(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
+pub(super) async fn maintain_links(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
     let mut calls: BTreeMap<NodeId, DialState> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
-        context.sweep();
+        context.close_invalid_links();
         for (peer, endpoint) in context.peers_to_dial() {
             let earlier = calls.get(&peer.node);
             if earlier.is_some_and(|calls| !calls.last.is_finished() || calls.not_before > Instant::now()) {
@@ -47,7 +47,7 @@ pub(super) async fn maintain(context: &Arc<LinkContext>, mut stop: watch::Receiv
         }
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => return,
+            () = wait_for_stop(&mut stop) => return,
             Some(ended) = tasks.join_next() => {
                 let Some((calls, lasted)) = ended.ok().and_then(|(peer, lasted)| Some((calls.get_mut(&peer)?, lasted))) else { continue };
                 calls.failures = if lasted > STABLE_AFTER { 1 } else { calls.failures + 1 };
@@ -64,31 +64,31 @@ async fn dial_peer(context: Arc<LinkContext>, peer: Arc<PinnedPeer>, endpoint: A
     let outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.dial(peer.clone(), endpoint)).await;
     let begun = Instant::now();
     match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("the handshake timed out".to_owned()))) {
-        Ok(opened) => context.run_link(Side::Initiator, opened).await,
-        Err(failed) => context.handshakes.failed(Side::Initiator, Some(peer.node), &failed),
+        Ok(opened) => context.run_link(HandshakeRole::Initiator, opened).await,
+        Err(failed) => context.handshakes.record_failure(HandshakeRole::Initiator, Some(peer.node), &failed),
     }
     (peer.node, begun.elapsed())
 }
 
 impl LinkContext {
     /// Ends links with nodes that are no longer members, and links that the present secrets do not allow. Notes the addresses of members.
-    fn sweep(&self) {
+    fn close_invalid_links(&self) {
         let (view, secrets) = (self.handle.view(), self.links.secrets.load());
-        let open = self.links.all();
+        let open = self.links.all_links();
         for link in &open {
             let is_member = view.pinned.get(&link.peer).is_some_and(|peer| admission::may_speak(&view, peer));
             if !is_member {
-                link.end();
+                link.abort();
             } else if !secrets.still_accepts(link.proof) {
                 link.close_gracefully();
             }
         }
-        self.handshakes.links(open.len());
+        self.handshakes.set_open_links(open.len());
         let mut known = self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner);
         known.retain(|node| view.pinned.contains_key(node));
         for node in view.pinned.keys() {
-            let seen = open.iter().find(|link| link.peer == *node).map(|link| network(link.address));
-            known.learn(*node, advertised_address(&view, *node), seen);
+            let seen = open.iter().find(|link| link.peer == *node).map(|link| client_network(link.address));
+            known.update_member(*node, advertised_address(&view, *node), seen);
         }
     }
 
@@ -97,7 +97,7 @@ impl LinkContext {
         let view = self.handle.view();
         let own = view.identity.node;
         let peers = view.pinned.values().filter(|peer| {
-            Party::calls(own, peer.node)
+            HandshakeParty::is_initiator(own, peer.node)
                 && self.links.link_to(peer.node).is_none()
                 && admission::may_speak(&view, peer)
         });
@@ -107,12 +107,12 @@ impl LinkContext {
 
     /// Returns true if a member is, or was, at this address.
     pub(super) fn is_known(&self, address: IpAddr) -> bool {
-        self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner).has(address)
+        self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner).contains(address)
     }
 }
 
 /// The IP address in a node's record; `None` if the record has a host name.
 fn advertised_address(view: &View, node: NodeId) -> Option<IpAddr> {
     let (host, _) = view.nodes.get(&node)?.link.rsplit_once(':')?;
-    host.trim_start_matches('[').trim_end_matches(']').parse().ok().map(network)
+    host.trim_start_matches('[').trim_end_matches(']').parse().ok().map(client_network)
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::crdt::NodeId;
-use symbolon_core::link::{AuthenticatedPeer, FRAME_BYTES, Party, Secrets, Status};
+use symbolon_core::link::{AuthenticatedPeer, FRAME_BYTES, HandshakeParty, HandshakeStatus, Secrets};
 use symbolon_core::state::PinnedPeer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tracing::{debug, info, warn};
@@ -39,14 +39,14 @@ pub(super) struct EstablishedLink {
 #[derive(Debug)]
 pub(super) enum HandshakeError {
     /// One side refused the other.
-    Refused(Status),
+    Refused(HandshakeStatus),
     /// The connection or the session failed.
     Broken(String),
 }
 
 /// Which side this node was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Side {
+pub(super) enum HandshakeRole {
     /// This node opened the connection.
     Initiator,
     /// This node accepted the connection.
@@ -60,15 +60,15 @@ impl From<io::Error> for HandshakeError {
 }
 
 impl LinkContext {
-    pub async fn dial(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Result<EstablishedLink, HandshakeError> {
-        let (Session { peer, exporter, mut stream }, address) = self.sessions.call(peer, place).await?;
+    pub async fn dial(&self, peer: Arc<PinnedPeer>, host_port: Arc<str>) -> Result<EstablishedLink, HandshakeError> {
+        let (Session { peer, exporter, mut stream }, address) = self.sessions.call(peer, host_port).await?;
         let secrets = self.links.secrets.load_full();
-        let (hello, waiting) = self.party(&secrets, peer, exporter).hello();
+        let (hello, waiting) = self.handshake_party(&secrets, peer, exporter).hello();
         stream.write_all(&hello).await?;
         stream.flush().await?;
         let mut answer = [0; FRAME_BYTES];
         stream.read_exact(&mut answer).await?;
-        let met = waiting.take(&answer).map_err(HandshakeError::Refused)?;
+        let met = waiting.verify_reply(&answer).map_err(HandshakeError::Refused)?;
         Ok(EstablishedLink { peer, met, address, stream })
     }
 
@@ -80,11 +80,12 @@ impl LinkContext {
     ) -> Result<EstablishedLink, (Option<NodeId>, HandshakeError)> {
         let session = self.sessions.welcome(stream, self.handle.clone()).await.map_err(|e| (None, e.into()))?;
         let Session { peer, exporter, mut stream } = session;
-        let met = self.answer(&mut stream, peer, exporter).await.map_err(|failed| (Some(peer), failed))?;
+        let met =
+            self.respond_to_handshake(&mut stream, peer, exporter).await.map_err(|failed| (Some(peer), failed))?;
         Ok(EstablishedLink { peer, met, address, stream })
     }
 
-    async fn answer(
+    async fn respond_to_handshake(
         &self,
         stream: &mut Box<dyn Stream>,
         peer: NodeId,
@@ -93,7 +94,7 @@ impl LinkContext {
         let mut hello = [0; FRAME_BYTES];
         stream.read_exact(&mut hello).await?;
         let secrets = self.links.secrets.load_full();
-        let (answer, met) = self.party(&secrets, peer, exporter).answer(&hello);
+        let (answer, met) = self.handshake_party(&secrets, peer, exporter).respond_to_hello(&hello);
         stream.write_all(&answer).await?;
         stream.flush().await?;
         if met.is_err() {
@@ -102,14 +103,14 @@ impl LinkContext {
         met.map_err(HandshakeError::Refused)
     }
 
-    fn party<'a>(&self, secrets: &'a Secrets, peer: NodeId, exporter: [u8; 32]) -> Party<'a> {
+    fn handshake_party<'a>(&self, secrets: &'a Secrets, peer: NodeId, exporter: [u8; 32]) -> HandshakeParty<'a> {
         let view = self.handle.view();
         let (cluster, identity) = (view.config.cluster_id(), &view.identity);
-        Party { secrets, cluster, own: identity.node, incarnation: identity.incarnation, peer, exporter }
+        HandshakeParty { secrets, cluster, own: identity.node, incarnation: identity.incarnation, peer, exporter }
     }
 
     /// Keeps an open link until it ends.
-    pub async fn run_link(&self, side: Side, opened: EstablishedLink) {
+    pub async fn run_link(&self, side: HandshakeRole, opened: EstablishedLink) {
         let EstablishedLink { peer, met, address, stream } = opened;
         let (link, outbox) = Link::new(peer, met.proof, address);
         self.links.register(link.clone());
@@ -117,8 +118,8 @@ impl LinkContext {
         let mut running = pin!(link.run(stream, outbox, &self.handle));
         // The caller may refuse this side's proof. Then it closes the connection without a message.
         let early = match side {
-            Side::Initiator => None,
-            Side::Responder => tokio::select! {
+            HandshakeRole::Initiator => None,
+            HandshakeRole::Responder => tokio::select! {
                 biased;
                 () = link.first_message() => None,
                 outcome = &mut running => Some(outcome),
@@ -127,12 +128,12 @@ impl LinkContext {
         let outcome = match early {
             Some(outcome) => {
                 if outcome.is_err() {
-                    self.handshakes.failed(side, Some(peer), &HandshakeError::Broken(HUNG_UP.to_owned()));
+                    self.handshakes.record_failure(side, Some(peer), &HandshakeError::Broken(HUNG_UP.to_owned()));
                 }
                 outcome
             }
             None => {
-                self.handshakes.opened(side, peer, met);
+                self.handshakes.record_success(side, peer, met);
                 running.await
             }
         };
@@ -158,7 +159,7 @@ pub(super) struct HandshakeLog {
     meters: Arc<Metrics>,
     /// The last outcome that was logged for each member. Only members are listed, so strangers cannot make the map
     /// grow.
-    last_logged: Mutex<BTreeMap<(Side, NodeId), &'static str>>,
+    last_logged: Mutex<BTreeMap<(HandshakeRole, NodeId), &'static str>>,
 }
 
 impl HandshakeLog {
@@ -166,18 +167,23 @@ impl HandshakeLog {
         HandshakeLog { meters, last_logged: Mutex::default() }
     }
 
-    pub fn opened(&self, side: Side, peer: NodeId, AuthenticatedPeer { incarnation, proof }: AuthenticatedPeer) {
-        self.count(side, Status::Ok.name());
+    pub fn record_success(
+        &self,
+        side: HandshakeRole,
+        peer: NodeId,
+        AuthenticatedPeer { incarnation, proof }: AuthenticatedPeer,
+    ) {
+        self.count_outcome(side, HandshakeStatus::Ok.name());
         self.last_logged().remove(&(side, peer));
         info!(%peer, incarnation = incarnation.0, ?proof, "replica link established");
     }
 
-    pub fn failed(&self, side: Side, peer: Option<NodeId>, failed: &HandshakeError) {
+    pub fn record_failure(&self, side: HandshakeRole, peer: Option<NodeId>, failed: &HandshakeError) {
         let (reason, problem) = match failed {
             HandshakeError::Refused(status) => (status.name(), None),
             HandshakeError::Broken(problem) => ("broken", Some(problem)),
         };
-        self.count(side, reason);
+        self.count_outcome(side, reason);
         let is_new = peer.is_some_and(|peer| self.last_logged().insert((side, peer), reason) != Some(reason));
         let peer = peer.map(|peer| peer.to_string());
         match failed {
@@ -193,19 +199,19 @@ impl HandshakeLog {
         }
     }
 
-    pub fn links(&self, open: usize) {
-        self.meters.links(open);
+    pub fn set_open_links(&self, open: usize) {
+        self.meters.set_open_links(open);
     }
 
-    fn count(&self, side: Side, outcome: &'static str) {
+    fn count_outcome(&self, side: HandshakeRole, outcome: &'static str) {
         let side = match side {
-            Side::Initiator => "calling",
-            Side::Responder => "called",
+            HandshakeRole::Initiator => "calling",
+            HandshakeRole::Responder => "called",
         };
         self.meters.link_handshake(side, outcome);
     }
 
-    fn last_logged(&self) -> std::sync::MutexGuard<'_, BTreeMap<(Side, NodeId), &'static str>> {
+    fn last_logged(&self) -> std::sync::MutexGuard<'_, BTreeMap<(HandshakeRole, NodeId), &'static str>> {
         self.last_logged.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -19,7 +19,7 @@ use arc_swap::ArcSwap;
 use rustls::ClientConfig;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
-use symbolon_core::link::{RequestTarget, Secrets, Status, VerifiedRequest};
+use symbolon_core::link::{HandshakeStatus, RequestTarget, Secrets, VerifiedRequest};
 use tokio::sync::{Notify, watch};
 
 use self::handshake::HandshakeLog;
@@ -30,8 +30,8 @@ use crate::telemetry::Metrics;
 
 pub use self::connection::{HEAD_BYTES, Link, MAX_IN_FLIGHT, Outbox};
 pub use self::session::{Session, Sessions, TlsSessions};
-pub use self::slots::{MAX_HANDSHAKES, MAX_PER_ADDRESS, MemberAddresses, Slots};
-pub use self::tls::{ALPN, Identity, exporter, is_member};
+pub use self::slots::{HandshakeSlots, MAX_HANDSHAKES, MAX_PER_ADDRESS, MemberAddresses};
+pub use self::tls::{ALPN, Identity, exporter_secret, is_member};
 
 /// The pause between two log lines about requests that do not prove the link secret.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -84,8 +84,12 @@ impl Links {
     ///
     /// # Errors
     /// The header has to prove the secret, and does not.
-    pub fn admit(&self, place: RequestTarget<'_>, header: Option<&[u8]>) -> Result<Option<VerifiedRequest>, Status> {
-        let admitted = self.secrets.load().admit(place, header);
+    pub fn verify_request(
+        &self,
+        target: RequestTarget<'_>,
+        header: Option<&[u8]>,
+    ) -> Result<Option<VerifiedRequest>, HandshakeStatus> {
+        let admitted = self.secrets.load().verify_request(target, header);
         if let Err(status) = &admitted {
             self.log_refusal(*status);
         }
@@ -93,7 +97,7 @@ impl Links {
     }
 
     /// Logs that requests do not prove the link secret: once a minute at most, since anybody can send such requests.
-    fn log_refusal(&self, status: Status) {
+    fn log_refusal(&self, status: HandshakeStatus) {
         let mut logged_at = self.refusal_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
         if logged_at.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
             return;
@@ -101,7 +105,7 @@ impl Links {
         *logged_at = Some(tokio::time::Instant::now());
         let reason = status.name();
         match status {
-            Status::MacMismatch => {
+            HandshakeStatus::MacMismatch => {
                 tracing::warn!(
                     reason,
                     "rejected a node with a different link secret: link.secret_file must contain the same secret on \
@@ -117,7 +121,7 @@ impl Links {
         self.open().keys().copied().collect()
     }
 
-    fn all(&self) -> Vec<Arc<Link>> {
+    fn all_links(&self) -> Vec<Arc<Link>> {
         self.open().values().cloned().collect()
     }
 
@@ -128,13 +132,13 @@ impl Links {
     /// Registers a link, and closes any earlier link with the same peer, since there is only one per peer.
     fn register(&self, link: Arc<Link>) {
         if let Some(former) = self.open().insert(link.peer, link) {
-            former.end();
+            former.abort();
         }
     }
 
     fn unregister(&self, link: &Arc<Link>) {
         let mut open = self.open();
-        if open.get(&link.peer).is_some_and(|kept| Arc::ptr_eq(kept, link)) {
+        if open.get(&link.peer).is_some_and(|current| Arc::ptr_eq(current, link)) {
             open.remove(&link.peer);
         }
     }
@@ -176,10 +180,13 @@ impl LinkEndpoint {
         let LinkEndpoint { sessions, links, crypto } = self;
         let (handshakes, known) = (HandshakeLog::new(meters), Mutex::default());
         let context = Arc::new(LinkContext { links, sessions, handle, handshakes, crypto, member_addresses: known });
-        tokio::join!(accept::accept(&context, stop.clone()), dial::maintain(&context, stop.clone()));
+        tokio::join!(accept::accept_links(&context, stop.clone()), dial::maintain_links(&context, stop.clone()));
     }
 }
 
 // Released names.
 #[doc(hidden)]
-pub use self::{LinkEndpoint as Port, MAX_IN_FLIGHT as MAX_AT_ONCE, MAX_PER_ADDRESS as MAX_FOR_ONE_ADDRESS};
+pub use self::{
+    HandshakeSlots as Slots, LinkEndpoint as Port, MAX_IN_FLIGHT as MAX_AT_ONCE,
+    MAX_PER_ADDRESS as MAX_FOR_ONE_ADDRESS, exporter_secret as exporter,
+};

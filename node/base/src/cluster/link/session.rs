@@ -34,7 +34,7 @@ pub trait Sessions: Send + Sync {
     /// Establishes a session on an accepted connection. The peer must be a member according to [`tls::is_member`].
     fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> BoxFuture<io::Result<Session>>;
 
-    /// Opens a session with this peer, and nobody else, at a host and port. Returns the peer's address too.
+    /// Opens a session at a host and port, and accepts only this peer there. Also returns the peer's address.
     fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>>;
 }
 
@@ -60,25 +60,26 @@ impl Sessions for TlsSessions {
     }
 
     fn welcome(&self, stream: Box<dyn Stream>, members: Handle) -> BoxFuture<io::Result<Session>> {
-        let tls = TlsAcceptor::from(self.identity.server(members));
+        let tls = TlsAcceptor::from(self.identity.server_config(members));
         Box::pin(async move {
             let stream = tls.accept(stream).await?;
             let session = stream.get_ref().1;
-            let peer = tls::peer(session).ok_or_else(|| io::Error::other("the peer presented no identity key"))?;
-            let exporter = tls::exporter(session).map_err(io::Error::other)?;
+            let peer =
+                tls::peer_node_id(session).ok_or_else(|| io::Error::other("the peer presented no identity key"))?;
+            let exporter = tls::exporter_secret(session).map_err(io::Error::other)?;
             Ok(Session { peer, exporter, stream: Box::new(stream) })
         })
     }
 
     fn call(&self, peer: Arc<PinnedPeer>, endpoint: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>> {
-        let tls = TlsConnector::from(self.identity.client(peer.gossip_key));
+        let tls = TlsConnector::from(self.identity.client_config(peer.gossip_key));
         Box::pin(async move {
             let stream = tcp::connect(&*endpoint).await?;
             let address = stream.peer_addr()?.ip();
             // The peer is identified by its key. Its name is neither sent nor compared.
             let placeholder = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));
             let stream = tls.connect(placeholder, stream).await?;
-            let exporter = tls::exporter(stream.get_ref().1).map_err(io::Error::other)?;
+            let exporter = tls::exporter_secret(stream.get_ref().1).map_err(io::Error::other)?;
             Ok((Session { peer: peer.node, exporter, stream: Box::new(stream) }, address))
         })
     }

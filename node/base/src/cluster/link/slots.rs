@@ -12,7 +12,7 @@ pub const MAX_HANDSHAKES: usize = 256;
 pub const MAX_PER_ADDRESS: usize = 8;
 
 /// The handshakes in flight, the oldest first. Dropping its `End` value aborts a handshake.
-pub struct Slots<End> {
+pub struct HandshakeSlots<End> {
     taken: BTreeMap<u64, Slot<End>>,
     next: u64,
 }
@@ -29,7 +29,7 @@ pub struct MemberAddresses(BTreeMap<NodeId, [Option<IpAddr>; 2]>);
 
 impl MemberAddresses {
     /// Updates the addresses of a member. Without an open link `seen` is `None`, and the address of the last link still counts.
-    pub fn learn(&mut self, member: NodeId, advertised: Option<IpAddr>, seen: Option<IpAddr>) {
+    pub fn update_member(&mut self, member: NodeId, advertised: Option<IpAddr>, seen: Option<IpAddr>) {
         let known = self.0.entry(member).or_default();
         *known = [advertised, seen.or(known[1])];
     }
@@ -40,21 +40,21 @@ impl MemberAddresses {
     }
 
     /// Returns true if a member is, or was, at this address.
-    pub fn has(&self, address: IpAddr) -> bool {
+    pub fn contains(&self, address: IpAddr) -> bool {
         self.0.values().flatten().any(|known| *known == Some(address))
     }
 }
 
-impl<End> Default for Slots<End> {
-    fn default() -> Slots<End> {
-        Slots { taken: BTreeMap::new(), next: 0 }
+impl<End> Default for HandshakeSlots<End> {
+    fn default() -> HandshakeSlots<End> {
+        HandshakeSlots { taken: BTreeMap::new(), next: 0 }
     }
 }
 
-impl<End> Slots<End> {
+impl<End> HandshakeSlots<End> {
     /// Takes a slot for a connection from this address. Addresses of members have slots of their own. No connection is refused: if all slots are
     /// taken, the oldest handshake is ended, since an honest one takes a few milliseconds.
-    pub fn take(&mut self, address: IpAddr, is_member: bool, end: End) -> u64 {
+    pub fn acquire(&mut self, address: IpAddr, is_member: bool, end: End) -> u64 {
         let same_address = |slot: &Slot<End>| slot.address == address;
         let non_member = |slot: &Slot<End>| !slot.is_member;
         if self.count(same_address) >= MAX_PER_ADDRESS {
@@ -68,7 +68,7 @@ impl<End> Slots<End> {
     }
 
     /// Gives a slot back.
-    pub fn leave(&mut self, slot: u64) {
+    pub fn release(&mut self, slot: u64) {
         self.taken.remove(&slot);
     }
 

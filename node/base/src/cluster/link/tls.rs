@@ -25,7 +25,7 @@ use crate::runtime::handle::Handle;
 
 /// The ALPN name of the replica link protocol (RFC 7301).
 pub const ALPN: &[u8] = b"symbolon-link/1";
-const EXPORTER: &[u8] = b"EXPORTER-symbolon-link-v1";
+const EXPORTER_LABEL: &[u8] = b"EXPORTER-symbolon-link-v1";
 const SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
 
 /// The identity key that this node presents in TLS handshakes.
@@ -38,9 +38,9 @@ impl Identity {
         Identity(Arc::new(CertifiedKey::new(vec![public], Arc::new(GossipKey(key)))))
     }
 
-    /// TLS for members that call.
-    pub fn server(&self, members: Handle) -> Arc<ServerConfig> {
-        let mut config = ServerConfig::builder_with_provider(provider())
+    /// The TLS server configuration for incoming connections from members.
+    pub fn server_config(&self, members: Handle) -> Arc<ServerConfig> {
+        let mut config = ServerConfig::builder_with_provider(crypto_provider())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")
             .with_client_cert_verifier(Arc::new(MemberVerifier(members)))
@@ -53,8 +53,8 @@ impl Identity {
     }
 
     /// A TLS client configuration that accepts only the peer with this key.
-    pub fn client(&self, peer: PublicPoint) -> Arc<ClientConfig> {
-        let mut config = ClientConfig::builder_with_provider(provider())
+    pub fn client_config(&self, peer: PublicPoint) -> Arc<ClientConfig> {
+        let mut config = ClientConfig::builder_with_provider(crypto_provider())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")
             .dangerous()
@@ -69,15 +69,15 @@ impl Identity {
 
 /// The TLS exporter value, which only both ends of this session know. An error if the session speaks another protocol
 /// than that of the link.
-pub fn exporter<Data>(session: &ConnectionCommon<Data>) -> Result<[u8; 32], Error> {
+pub fn exporter_secret<Data>(session: &ConnectionCommon<Data>) -> Result<[u8; 32], Error> {
     match session.alpn_protocol() == Some(ALPN) {
-        true => session.export_keying_material([0; 32], EXPORTER, None),
+        true => session.export_keying_material([0; 32], EXPORTER_LABEL, None),
         false => Err(Error::NoApplicationProtocol),
     }
 }
 
 /// The node at the other end of a session.
-pub(super) fn peer(session: &CommonState) -> Option<NodeId> {
+pub(super) fn peer_node_id(session: &CommonState) -> Option<NodeId> {
     let key = p256_from_spki_der(session.peer_certificates()?.first()?)?;
     Some(NodeId(node_id(&key)))
 }
@@ -90,7 +90,7 @@ pub fn is_member(view: &View, key: &PublicPoint) -> bool {
 
 /// Only a hybrid key exchange is offered, so that recorded traffic stays secret from quantum computers, too. All members run this program, so they
 /// need no older one.
-fn provider() -> Arc<CryptoProvider> {
+fn crypto_provider() -> Arc<CryptoProvider> {
     let kx_groups = vec![aws_lc_rs::kx_group::X25519MLKEM768];
     Arc::new(CryptoProvider { kx_groups, ..aws_lc_rs::default_provider() })
 }
@@ -230,7 +230,12 @@ fn verify(
     signature: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
     let key = SubjectPublicKeyInfoDer::from(key.as_ref());
-    verify_tls13_signature_with_raw_key(message, &key, signature, &provider().signature_verification_algorithms)
+    verify_tls13_signature_with_raw_key(
+        message,
+        &key,
+        signature,
+        &crypto_provider().signature_verification_algorithms,
+    )
 }
 
 fn unknown_key_error() -> Error {

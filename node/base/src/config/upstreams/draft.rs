@@ -1,4 +1,5 @@
-//! A provider while its fields are read, and the checks that involve several fields.
+//! Collects the fields of an upstream provider while the configuration is parsed, and checks the constraints that
+//! involve several fields.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -11,7 +12,7 @@ use crate::config::{ConfigProblem, ProblemLocation, Settings};
 
 pub(in crate::config) const GITHUB: &str = "https://github.com";
 /// The fields that apply only to some types, with those types.
-const RESTRICTED: [(&str, &[&str]); 10] = [
+const TYPE_SPECIFIC_FIELDS: [(&str, &[&str]); 10] = [
     ("issuer", &["oidc", "oauth2"]),
     ("groups_claim", &["oidc", "oauth2"]),
     ("claims", &["oidc", "oauth2"]),
@@ -25,8 +26,8 @@ const RESTRICTED: [(&str, &[&str]); 10] = [
 ];
 
 /// The types to which a field is restricted; empty if it applies to all.
-pub(in crate::config) fn types_of(key: &str) -> &'static [&'static str] {
-    RESTRICTED.iter().find(|(restricted, _)| *restricted == key).map_or(&[], |(_, types)| types)
+pub(in crate::config) fn applicable_types(key: &str) -> &'static [&'static str] {
+    TYPE_SPECIFIC_FIELDS.iter().find(|(restricted, _)| *restricted == key).map_or(&[], |(_, types)| types)
 }
 
 /// A provider whose fields have not been checked together yet.
@@ -55,7 +56,7 @@ impl UpstreamDraft {
         &self.upstream.name
     }
 
-    pub fn set(&mut self, field: &UpstreamField, given: OptionValue) -> Result<(), String> {
+    pub fn set_field(&mut self, field: &UpstreamField, given: OptionValue) -> Result<(), String> {
         self.given.insert(field.key);
         if field.key == "client_secret_file" {
             self.secret_file = given.clone().maybe_path();
@@ -66,7 +67,7 @@ impl UpstreamDraft {
     /// Adds the provider to the settings, and returns its problems.
     pub fn add_to(self, settings: &mut Settings) -> Vec<ConfigProblem> {
         let mut messages = self.missing_fields();
-        messages.extend(self.contradictions());
+        messages.extend(self.find_conflicts());
         let UpstreamDraft { place, mut upstream, secret_file, .. } = self;
         if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
             messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
@@ -95,14 +96,15 @@ impl UpstreamDraft {
         required.into_iter().filter(|key| !self.given.contains(key)).map(|key| format!("{key} is required")).collect()
     }
 
-    fn contradictions(&self) -> Vec<String> {
+    fn find_conflicts(&self) -> Vec<String> {
         let upstream = &self.upstream;
         let kind = match upstream.protocol {
             UpstreamProtocol::OpenId => "oidc",
             UpstreamProtocol::OAuth2 => "oauth2",
             UpstreamProtocol::GitHub => "github",
         };
-        let misplaced = RESTRICTED.iter().filter(|(key, kinds)| self.given.contains(key) && !kinds.contains(&kind));
+        let misplaced =
+            TYPE_SPECIFIC_FIELDS.iter().filter(|(key, kinds)| self.given.contains(key) && !kinds.contains(&kind));
         let mut found: Vec<String> = misplaced
             .map(|(key, kinds)| format!("{key} applies only to the type {}, not to {kind}", kinds.join(" or ")))
             .collect();

@@ -5,7 +5,7 @@ use aws_lc_rs::{digest, hmac};
 use base64::engine::general_purpose::{NO_PAD, STANDARD};
 use base64::engine::{Engine, GeneralPurpose};
 use subtle::ConstantTimeEq;
-use symbolon_core::login::foreign_hash::{Argon2Variant, BCRYPT_KEY_BYTES, Digest, ForeignHash, Prehash, Scheme};
+use symbolon_core::login::foreign_hash::{Argon2Variant, BCRYPT_KEY_BYTES, Digest, ForeignHash, HashScheme, Prehash};
 use zeroize::Zeroizing;
 
 use super::run_argon2;
@@ -16,13 +16,13 @@ pub(super) const MAX_SHA_CRYPT_PASSWORD_BYTES: usize = 256;
 /// Whether the password matches. It is not normalized, because the source hashed it as it was typed.
 pub(super) fn verify(password: &str, hash: &ForeignHash) -> bool {
     let mut output = Zeroizing::new(vec![0; hash.output().len()]);
-    compute(hash.scheme(), password.as_bytes(), hash.salt(), &mut output).is_some()
+    compute_hash(hash.scheme(), password.as_bytes(), hash.salt(), &mut output).is_some()
         && bool::from(output.as_slice().ct_eq(hash.output()))
 }
 
-fn compute(scheme: Scheme, password: &[u8], salt: &[u8], output: &mut [u8]) -> Option<()> {
+fn compute_hash(scheme: HashScheme, password: &[u8], salt: &[u8], output: &mut [u8]) -> Option<()> {
     match scheme {
-        Scheme::Argon2 { variant, version, memory_kib, passes, lanes } => {
+        HashScheme::Argon2 { variant, version, memory_kib, passes, lanes } => {
             let algorithm = match variant {
                 Argon2Variant::D => Algorithm::Argon2d,
                 Argon2Variant::I => Algorithm::Argon2i,
@@ -32,22 +32,22 @@ fn compute(scheme: Scheme, password: &[u8], salt: &[u8], output: &mut [u8]) -> O
             let argon2 = Argon2::new(algorithm, Version::try_from(version).ok()?, params);
             run_argon2(&argon2, password, salt, output).ok()
         }
-        Scheme::Bcrypt { cost, prehash } => {
-            fill(output, &bcrypt::bcrypt(cost, salt.try_into().ok()?, &bcrypt_key(prehash, password, salt)))
+        HashScheme::Bcrypt { cost, prehash } => {
+            copy_prefix(output, &bcrypt::bcrypt(cost, salt.try_into().ok()?, &bcrypt_key(prehash, password, salt)))
         }
-        Scheme::Pbkdf2 { digest, iterations } => derive_pbkdf2(digest, iterations, password, salt, output),
-        Scheme::Scrypt { log_n, r, p } => {
+        HashScheme::Pbkdf2 { digest, iterations } => derive_pbkdf2(digest, iterations, password, salt, output),
+        HashScheme::Scrypt { log_n, r, p } => {
             scrypt::scrypt(password, salt, &scrypt::Params::new(log_n, r, p).ok()?, output).ok()
         }
-        Scheme::ShaCrypt { .. } if password.len() > MAX_SHA_CRYPT_PASSWORD_BYTES => None,
-        Scheme::ShaCrypt { digest, rounds } => {
+        HashScheme::ShaCrypt { .. } if password.len() > MAX_SHA_CRYPT_PASSWORD_BYTES => None,
+        HashScheme::ShaCrypt { digest, rounds } => {
             let params = sha_crypt::Params::new(rounds).ok()?;
             match digest {
-                Digest::Sha256 => fill(output, &sha_crypt::sha256_crypt(password, salt, params)),
-                _ => fill(output, &sha_crypt::sha512_crypt(password, salt, params)),
+                Digest::Sha256 => copy_prefix(output, &sha_crypt::sha256_crypt(password, salt, params)),
+                _ => copy_prefix(output, &sha_crypt::sha512_crypt(password, salt, params)),
             }
         }
-        Scheme::SaltedSha { digest } => {
+        HashScheme::SaltedSha { digest } => {
             let mut context = digest::Context::new(match digest {
                 Digest::Sha1 => &digest::SHA1_FOR_LEGACY_USE_ONLY,
                 Digest::Sha224 => &digest::SHA224,
@@ -57,7 +57,7 @@ fn compute(scheme: Scheme, password: &[u8], salt: &[u8], output: &mut [u8]) -> O
             });
             context.update(password);
             context.update(salt);
-            fill(output, context.finish().as_ref())
+            copy_prefix(output, context.finish().as_ref())
         }
     }
 }
@@ -96,7 +96,7 @@ fn derive_pbkdf2(digest: Digest, iterations: u32, password: &[u8], salt: &[u8], 
 }
 
 /// Copies the start of `computed`. bcrypt's format omits the last byte.
-fn fill(output: &mut [u8], computed: &[u8]) -> Option<()> {
+fn copy_prefix(output: &mut [u8], computed: &[u8]) -> Option<()> {
     output.copy_from_slice(computed.get(..output.len())?);
     Some(())
 }

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 /// The largest keytab, in bytes.
 const MAX_BYTES: usize = 1 << 20;
-/// The most principals that an error lists.
+/// The maximum number of principals that an error lists.
 const MAX_LISTED: usize = 8;
 /// The format that MIT Kerberos, Heimdal, Samba and `ktpass` write.
 const VERSION: &[u8] = b"\x05\x02";
@@ -36,7 +36,7 @@ impl Keytab {
         let (mut rest, mut principals) = (bytes.strip_prefix(VERSION)?, BTreeMap::new());
         while !rest.is_empty() {
             // A negative size marks a deleted entry, and zero marks the end.
-            let size = i32::from_be_bytes(take(&mut rest)?);
+            let size = i32::from_be_bytes(take_bytes(&mut rest)?);
             let entry = rest.split_off(..usize::try_from(size.unsigned_abs()).ok()?)?;
             match size {
                 0 => break,
@@ -72,23 +72,23 @@ impl Keytab {
 
 /// The principal and the key version number of an entry.
 fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
-    let count = u16::from_be_bytes(take(&mut entry)?);
+    let count = u16::from_be_bytes(take_bytes(&mut entry)?);
     let realm = String::from_utf8_lossy(length_prefixed(&mut entry)?);
     let parts: Vec<_> =
         (0..count).map(|_| length_prefixed(&mut entry).map(String::from_utf8_lossy)).collect::<Option<_>>()?;
     // The name type and the timestamp precede the version, and the encryption type follows it.
-    let [.., short_version, _, _] = take::<11>(&mut entry)?;
+    let [.., short_version, _, _] = take_bytes::<11>(&mut entry)?;
     length_prefixed(&mut entry)?;
-    let version = take(&mut entry).map(u32::from_be_bytes).filter(|version| *version != 0);
+    let version = take_bytes(&mut entry).map(u32::from_be_bytes).filter(|version| *version != 0);
     Some((format!("{}@{realm}", parts.join("/")), version.unwrap_or(short_version.into())))
 }
 
-fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     bytes.split_off(..N)?.try_into().ok()
 }
 
 /// A string that its 16-bit length precedes.
 fn length_prefixed<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let length = u16::from_be_bytes(take(bytes)?);
+    let length = u16::from_be_bytes(take_bytes(bytes)?);
     bytes.split_off(..usize::from(length))
 }

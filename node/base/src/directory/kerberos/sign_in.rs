@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the result of reading the keytab is used.
 const KEYTAB_CACHE_MS: u64 = 1000;
 /// The only variables that the child inherits. Others may contain secrets.
-const INHERITED: [&str; 2] = ["KRB5_CONFIG", "LD_LIBRARY_PATH"];
+const INHERITED_VARIABLES: [&str; 2] = ["KRB5_CONFIG", "LD_LIBRARY_PATH"];
 
 /// The acceptor for the keytab in `kerberos.keytab`, if that is set. The file is not read yet, because a wrong keytab
 /// must not prevent other sign-in methods.
@@ -106,7 +106,7 @@ fn child_command(keytab: &Path) -> io::Result<Command> {
     command.env("KRB5RCACHETYPE", "none").env("KRB5RCACHENAME", "none:");
     // The library resolves this machine's hostname, which does not affect the result. A DNS outage would exceed `TIMEOUT`.
     command.env("RES_OPTIONS", "attempts:0");
-    command.envs(INHERITED.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    command.envs(INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
     Ok(command)
 }
 

@@ -22,30 +22,30 @@ const MAX_ENTRIES: usize = 1024;
 
 /// The bounds within which `Cache-Control` decides when a copy expires.
 #[derive(Clone, Copy)]
-pub(super) struct Lifetime {
+pub(super) struct TtlBounds {
     min: Duration,
     default: Duration,
     max: Duration,
 }
 
-impl Lifetime {
-    pub const PROVIDER: Lifetime =
-        Lifetime { min: Duration::from_secs(1), default: Duration::ZERO, max: Duration::from_secs(24 * 3600) };
+impl TtlBounds {
+    pub const PROVIDER: TtlBounds =
+        TtlBounds { min: Duration::from_secs(1), default: Duration::ZERO, max: Duration::from_secs(24 * 3600) };
 
-    pub fn at_most(max: Duration) -> Lifetime {
-        Lifetime { min: MIN_INTERVAL, default: max, max }
+    pub fn at_most(max: Duration) -> TtlBounds {
+        TtlBounds { min: MIN_INTERVAL, default: max, max }
     }
 
-    fn of(self, document: &Document) -> Duration {
+    fn ttl_for(self, document: &Document) -> Duration {
         document.max_age.unwrap_or(self.default).max(self.min).min(self.max)
     }
 }
 
 /// Documents by URL.
 #[derive(Default)]
-pub(super) struct Cache(Mutex<BTreeMap<String, Entry>>);
+pub(super) struct DocumentCache(Mutex<BTreeMap<String, CacheEntry>>);
 
-struct Entry {
+struct CacheEntry {
     document: Option<Document>,
     attempted: Instant,
     has_failed: bool,
@@ -58,16 +58,16 @@ struct Document {
     max_stale: Duration,
 }
 
-impl Cache {
+impl DocumentCache {
     /// The copy, unless it has expired.
-    pub fn fresh(&self, url: &str, lifetime: Lifetime, now: Instant) -> Option<Arc<str>> {
-        self.text_if(url, |document| now - document.fetched < lifetime.of(document))
+    pub fn get_fresh(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
+        self.get_if_usable(url, |document| now - document.fetched < lifetime.ttl_for(document))
     }
 
     /// The copy to use after a failed refresh.
-    pub fn stale(&self, url: &str, lifetime: Lifetime, now: Instant) -> Option<Arc<str>> {
-        self.text_if(url, |document| {
-            (now - document.fetched).saturating_sub(lifetime.of(document)) < document.max_stale
+    pub fn get_stale(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
+        self.get_if_usable(url, |document| {
+            (now - document.fetched).saturating_sub(lifetime.ttl_for(document)) < document.max_stale
         })
     }
 
@@ -84,7 +84,7 @@ impl Cache {
     }
 
     /// Records a response, or `None` if there was none. Returns whether it contained a document.
-    pub fn record(&self, url: &str, response: Option<&(Parts, Bytes)>, now: Instant) -> bool {
+    pub fn record_response(&self, url: &str, response: Option<&(Parts, Bytes)>, now: Instant) -> bool {
         let success = response.filter(|(head, _)| head.status == StatusCode::OK);
         let new = success.and_then(|(head, body)| Document::parse(&head.headers, body, now));
         // Other client errors can be transient, such as a 403 from a CDN.
@@ -98,17 +98,17 @@ impl Cache {
                 entries.remove(&url);
             }
         }
-        entries.insert(url.to_owned(), Entry { document: new.or(old), attempted: now, has_failed });
+        entries.insert(url.to_owned(), CacheEntry { document: new.or(old), attempted: now, has_failed });
         !has_failed
     }
 
-    fn text_if(&self, url: &str, is_usable: impl Fn(&Document) -> bool) -> Option<Arc<str>> {
+    fn get_if_usable(&self, url: &str, is_usable: impl Fn(&Document) -> bool) -> Option<Arc<str>> {
         let entries = self.entries();
         let document = entries.get(url)?.document.as_ref()?;
         is_usable(document).then(|| document.text.clone())
     }
 
-    fn entries(&self) -> MutexGuard<'_, BTreeMap<String, Entry>> {
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<String, CacheEntry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -140,9 +140,9 @@ mod tests {
         builder.body(Bytes::from(body)).unwrap().into_parts()
     }
 
-    fn filled(control: &str) -> (Cache, impl Fn(u64) -> Instant) {
-        let (cache, start) = (Cache::default(), Instant::now());
-        assert!(cache.record("url", Some(&response(200, control, "{}")), start));
+    fn filled(control: &str) -> (DocumentCache, impl Fn(u64) -> Instant) {
+        let (cache, start) = (DocumentCache::default(), Instant::now());
+        assert!(cache.record_response("url", Some(&response(200, control, "{}")), start));
         (cache, move |seconds| start + Duration::from_secs(seconds))
     }
 
@@ -158,18 +158,18 @@ mod tests {
             ("no-store, max-age=60", 10, 1, 600),
         ] {
             for (lifetime, end) in
-                [(Lifetime::at_most(Duration::from_secs(600)), client_s), (Lifetime::PROVIDER, provider_s)]
+                [(TtlBounds::at_most(Duration::from_secs(600)), client_s), (TtlBounds::PROVIDER, provider_s)]
             {
                 let (cache, at) = filled(control);
                 assert_eq!(
-                    [end - 1, end].map(|s| cache.fresh("url", lifetime, at(s)).is_some()),
+                    [end - 1, end].map(|s| cache.get_fresh("url", lifetime, at(s)).is_some()),
                     [true, false],
                     "{control}"
                 );
                 let end = end + stale_s;
-                cache.record("url", None, at(end - 1));
+                cache.record_response("url", None, at(end - 1));
                 assert_eq!(
-                    [end - 1, end].map(|s| cache.stale("url", lifetime, at(s)).is_some()),
+                    [end - 1, end].map(|s| cache.get_stale("url", lifetime, at(s)).is_some()),
                     [true, false],
                     "{control}"
                 );
@@ -183,15 +183,15 @@ mod tests {
         let removed = [404, 410].map(|status| (status, "{}", None));
         for (status, body, expected) in kept.into_iter().chain(removed).chain([(200, "[]", Some("[]"))]) {
             let (cache, at) = filled("");
-            cache.record("url", Some(&response(status, "", body)), at(20));
-            assert_eq!(cache.stale("url", Lifetime::PROVIDER, at(20)).as_deref(), expected, "{status}");
+            cache.record_response("url", Some(&response(status, "", body)), at(20));
+            assert_eq!(cache.get_stale("url", TtlBounds::PROVIDER, at(20)).as_deref(), expected, "{status}");
         }
     }
 
     #[test]
     fn failing_url_is_requested_once_per_interval() {
         let (cache, at) = filled("");
-        cache.record("url", None, at(20));
+        cache.record_response("url", None, at(20));
         assert_eq!([29, 30, 31, 40].map(|s| cache.begin_attempt("url", at(s))), [false, true, false, true]);
     }
 
@@ -199,9 +199,9 @@ mod tests {
     fn full_cache_evicts_failures_before_documents() {
         let (cache, at) = filled("");
         for number in 0..=MAX_ENTRIES {
-            cache.record(&number.to_string(), None, at(20));
+            cache.record_response(&number.to_string(), None, at(20));
         }
         assert_eq!(cache.entries().len(), MAX_ENTRIES);
-        assert!(cache.stale("url", Lifetime::PROVIDER, at(20)).is_some());
+        assert!(cache.get_stale("url", TtlBounds::PROVIDER, at(20)).is_some());
     }
 }

@@ -5,19 +5,19 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use symbolon_core::request::UrlSource;
 
 const LINK_LOCAL: &str = "the host has a link-local IP address, which is never allowed";
-const PRIVATE: &str =
+const PRIVATE_ADDRESS_ERROR: &str =
     "the host has no public IP address, and the app registered itself (see outgoing.private_addresses)";
 
 /// The rules for the addresses of outgoing requests.
 #[derive(Clone, Copy)]
-pub(super) struct Guard {
+pub(super) struct SsrfGuard {
     /// Whether the URLs of self-registered clients may be private too.
     pub allows_private: bool,
 }
 
-impl Guard {
+impl SsrfGuard {
     /// Those of a host's addresses that may be used; at least one.
-    pub fn select(self, source: UrlSource, resolved: &[IpAddr]) -> Result<Vec<IpAddr>, &'static str> {
+    pub fn allowed_addresses(self, source: UrlSource, resolved: &[IpAddr]) -> Result<Vec<IpAddr>, &'static str> {
         let may_be_private = source == UrlSource::Administrator || self.allows_private;
         let is_allowed = |address: &IpAddr| !is_link_local(*address) && (may_be_private || is_public(*address));
         let allowed: Vec<IpAddr> = resolved.iter().copied().filter(is_allowed).collect();
@@ -25,7 +25,7 @@ impl Guard {
             false => Ok(allowed),
             true if resolved.is_empty() => Err("the host has no IP address"),
             true if resolved.iter().copied().all(is_link_local) => Err(LINK_LOCAL),
-            true => Err(PRIVATE),
+            true => Err(PRIVATE_ADDRESS_ERROR),
         }
     }
 
@@ -37,8 +37,8 @@ impl Guard {
         match source {
             UrlSource::SelfRegistered => {
                 // Many proxies have no IPv6 route.
-                let address = self.select(source, resolved)?.into_iter().min_by_key(IpAddr::is_ipv6);
-                address.map(|address| address.to_string()).ok_or(PRIVATE)
+                let address = self.allowed_addresses(source, resolved)?.into_iter().min_by_key(IpAddr::is_ipv6);
+                address.map(|address| address.to_string()).ok_or(PRIVATE_ADDRESS_ERROR)
             }
             UrlSource::Administrator => {
                 let literal = host.split('%').next().and_then(|host| host.parse().ok());
@@ -101,8 +101,8 @@ mod tests {
 
     use super::*;
 
-    const STRICT: Guard = Guard { allows_private: false };
-    const LENIENT: Guard = Guard { allows_private: true };
+    const STRICT: SsrfGuard = SsrfGuard { allows_private: false };
+    const LENIENT: SsrfGuard = SsrfGuard { allows_private: true };
 
     fn parsed(addresses: &[&str]) -> Vec<IpAddr> {
         addresses.iter().map(|address| address.parse().unwrap()).collect()
@@ -124,7 +124,7 @@ mod tests {
             for (guard, source) in
                 [STRICT, LENIENT].into_iter().flat_map(|it| [(it, Administrator), (it, SelfRegistered)])
             {
-                assert_eq!(guard.select(source, &resolved), Err(LINK_LOCAL), "{address}");
+                assert_eq!(guard.allowed_addresses(source, &resolved), Err(LINK_LOCAL), "{address}");
                 assert_eq!(guard.host_for_proxy(source, "app.example", &resolved), Err(LINK_LOCAL), "{address}");
                 assert!(guard.host_for_proxy(source, address, &[]).is_err(), "{address}");
             }
@@ -136,13 +136,13 @@ mod tests {
     fn private_addresses_require_an_administrator_or_the_option() {
         for address in ["10.0.0.1", "127.0.0.1", "fd00::1", "::ffff:10.0.0.1"] {
             let resolved = parsed(&[address]);
-            assert_eq!(STRICT.select(Administrator, &resolved).as_ref(), Ok(&resolved));
-            assert_eq!(LENIENT.select(SelfRegistered, &resolved).as_ref(), Ok(&resolved));
-            assert_eq!(STRICT.select(SelfRegistered, &resolved).is_ok(), address == "{address}");
+            assert_eq!(STRICT.allowed_addresses(Administrator, &resolved).as_ref(), Ok(&resolved));
+            assert_eq!(LENIENT.allowed_addresses(SelfRegistered, &resolved).as_ref(), Ok(&resolved));
+            assert_eq!(STRICT.allowed_addresses(SelfRegistered, &resolved).is_ok(), address == "{address}");
         }
         let mixed = parsed(&["10.0.0.1", "169.254.0.1", "1.1.1.1"]);
-        assert_eq!(STRICT.select(SelfRegistered, &mixed), Ok(parsed(&["1.1.1.1"])));
-        assert_eq!(STRICT.select(Administrator, &mixed), Ok(parsed(&["10.0.0.1", "1.1.1.1"])));
+        assert_eq!(STRICT.allowed_addresses(SelfRegistered, &mixed), Ok(parsed(&["1.1.1.1"])));
+        assert_eq!(STRICT.allowed_addresses(Administrator, &mixed), Ok(parsed(&["10.0.0.1", "1.1.1.1"])));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use rustls::ClientConfig;
 use symbolon_core::request::UrlSource;
 use symbolon_core::uri::without_scheme;
 
-use super::guard::Guard;
+use super::guard::SsrfGuard;
 use crate::config::ProxySettings;
 use crate::formats::urls;
 use crate::net::dial::{self, Dial, Dialler, Stream, Target, TcpDial};
@@ -24,24 +24,28 @@ use crate::pki::tls;
 use crate::runtime::task;
 
 /// Web application firewalls and the GitHub API reject requests without a `User-Agent`.
-const AGENT: HeaderValue = HeaderValue::from_static(concat!("Symbolon/", env!("CARGO_PKG_VERSION")));
+const USER_AGENT_VALUE: HeaderValue = HeaderValue::from_static(concat!("Symbolon/", env!("CARGO_PKG_VERSION")));
 /// The timeout for resolving a name that the proxy resolves again. Behind a proxy, local DNS may never respond.
 const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Opens a connection for each outgoing request.
 pub(super) struct Connector {
     dialler: Dialler,
-    guard: Guard,
+    guard: SsrfGuard,
     proxies: Matcher,
 }
 
 impl Connector {
-    pub fn new(trust: Arc<ClientConfig>, guard: Guard) -> Connector {
+    pub fn new(trust: Arc<ClientConfig>, guard: SsrfGuard) -> Connector {
         Connector { dialler: Dialler::new(Arc::new(TcpDial), trust), guard, proxies: Matcher::builder().build() }
     }
 
     pub fn with_proxies(self, proxies: &ProxySettings) -> Connector {
-        let proxies = Matcher::builder().http(proxies.http()).https(proxies.https()).no(proxies.exceptions()).build();
+        let proxies = Matcher::builder()
+            .http(proxies.http_proxy())
+            .https(proxies.https_proxy())
+            .no(proxies.no_proxy_hosts())
+            .build();
         Connector { proxies, ..self }
     }
 
@@ -52,7 +56,7 @@ impl Connector {
         mut request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, String> {
         let url = request.uri().clone();
-        let target = target_of(&url)?;
+        let target = parse_target(&url)?;
         let mut request_target = url.path_and_query().map_or("/", |path| path.as_str()).to_owned();
         if !request_target.starts_with('/') {
             request_target.insert(0, '/');
@@ -60,10 +64,10 @@ impl Connector {
         let stream = match self.proxies.intercept(&url) {
             None => self.connect_directly(source, &target).await?,
             Some(proxy) => {
-                let destination = self.destination(source, &target).await?;
+                let destination = self.proxy_destination(source, &target).await?;
                 let stream = self.connect_to_proxy(&proxy).await?;
                 if target.is_secure() {
-                    tunnel(stream, &destination, &proxy).await?
+                    open_tunnel(stream, &destination, &proxy).await?
                 } else {
                     // Most proxies allow tunnels only to port 443.
                     request_target = format!("http://{destination}{request_target}");
@@ -74,25 +78,25 @@ impl Connector {
         };
         *request.uri_mut() = request_target.parse().map_err(|_| "invalid URL")?;
         let host = HeaderValue::try_from(&target.authority).map_err(|_| "invalid URL")?;
-        request.headers_mut().extend([(HOST, host), (USER_AGENT, AGENT)]);
-        let mut connection = dial::handshake(self.secure(&target, stream).await?).await?;
+        request.headers_mut().extend([(HOST, host), (USER_AGENT, USER_AGENT_VALUE)]);
+        let mut connection = dial::handshake(self.upgrade_to_tls(&target, stream).await?).await?;
         connection.send_request(request).await.map_err(|e| e.to_string())
     }
 
     /// Connects to the very address that was checked, so DNS cannot substitute another one.
     async fn connect_directly(&self, source: UrlSource, target: &Target) -> Result<Box<dyn Stream>, String> {
-        let allowed = self.guard.select(source, &resolve(target).await?)?;
+        let allowed = self.guard.allowed_addresses(source, &resolve_host(target).await?)?;
         let addresses: Vec<_> = allowed.into_iter().map(|address| SocketAddr::new(address, target.port)).collect();
         let stream = tcp::connect(addresses.as_slice()).await;
         Ok(Box::new(stream.map_err(|error| format!("{}: {error}", target.authority))?))
     }
 
     /// The host and port to which the proxy is asked to connect.
-    async fn destination(&self, source: UrlSource, target: &Target) -> Result<String, String> {
+    async fn proxy_destination(&self, source: UrlSource, target: &Target) -> Result<String, String> {
         let resolved = match source {
-            UrlSource::SelfRegistered => resolve(target).await?,
+            UrlSource::SelfRegistered => resolve_host(target).await?,
             UrlSource::Administrator => {
-                let lookup = tokio::time::timeout(OPTIONAL_LOOKUP_TIMEOUT, resolve(target)).await;
+                let lookup = tokio::time::timeout(OPTIONAL_LOOKUP_TIMEOUT, resolve_host(target)).await;
                 lookup.ok().and_then(Result::ok).unwrap_or_default()
             }
         };
@@ -102,36 +106,40 @@ impl Connector {
 
     /// The operator chose the proxy, so the guard does not apply to it. The matcher has removed its credentials.
     async fn connect_to_proxy(&self, proxy: &Intercept) -> Result<Box<dyn Stream>, String> {
-        let target = target_of(proxy.uri())?;
+        let target = parse_target(proxy.uri())?;
         let stream = match TcpDial.dial(target.host.clone(), target.port).await {
-            Ok(stream) => self.secure(&target, stream).await,
+            Ok(stream) => self.upgrade_to_tls(&target, stream).await,
             Err(error) => Err(format!("{}: {error}", target.authority)),
         };
         stream.map_err(|problem| format!("cannot connect to the proxy {problem}"))
     }
 
     /// Starts TLS if the target uses it. An error states the cause and the remedy.
-    async fn secure(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
+    async fn upgrade_to_tls(&self, target: &Target, stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, String> {
         let if_not_tls = "check the port, or whether the URL should start with http://";
-        let stream = self.dialler.secure(target, stream).await;
+        let stream = self.dialler.upgrade_to_tls(target, stream).await;
         stream.map_err(|error| format!("{}: {}", target.authority, tls::explain_handshake(&error, if_not_tls)))
     }
 }
 
-fn target_of(url: &Uri) -> Result<Target, String> {
+fn parse_target(url: &Uri) -> Result<Target, String> {
     let (scheme, authority) = url.scheme_str().zip(url.authority()).ok_or("invalid URL")?;
     Target::parse(&format!("{scheme}://{authority}"))
 }
 
-async fn resolve(target: &Target) -> Result<Vec<IpAddr>, String> {
+async fn resolve_host(target: &Target) -> Result<Vec<IpAddr>, String> {
     let found = tokio::net::lookup_host((target.host.as_str(), target.port)).await;
     Ok(found.map_err(|e| format!("{}: {e}", target.authority))?.map(|address| address.ip()).collect())
 }
 
 /// Opens a tunnel through a proxy (RFC 9110, section 9.3.6).
-async fn tunnel(stream: Box<dyn Stream>, destination: &str, proxy: &Intercept) -> Result<Box<dyn Stream>, String> {
+async fn open_tunnel(
+    stream: Box<dyn Stream>,
+    destination: &str,
+    proxy: &Intercept,
+) -> Result<Box<dyn Stream>, String> {
     let failed = |problem: hyper::Error| format!("cannot open a tunnel through the proxy: {problem}");
-    let mut request = Request::connect(destination).header(HOST, destination).header(USER_AGENT, AGENT);
+    let mut request = Request::connect(destination).header(HOST, destination).header(USER_AGENT, USER_AGENT_VALUE);
     if let Some(auth) = proxy.basic_auth() {
         request = request.header(PROXY_AUTHORIZATION, auth);
     }

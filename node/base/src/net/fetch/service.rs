@@ -9,7 +9,7 @@ use hyper::{Request, Response};
 use rustls::ClientConfig;
 use symbolon_core::request::UrlSource;
 
-use super::guard::Guard;
+use super::guard::SsrfGuard;
 use super::route::Connector;
 use crate::config::ProxySettings;
 
@@ -23,7 +23,7 @@ pub(crate) struct ServiceClient(Connector);
 
 impl ServiceClient {
     pub(crate) fn new(trust: Arc<ClientConfig>, proxies: &ProxySettings) -> ServiceClient {
-        ServiceClient(Connector::new(trust, Guard { allows_private: false }).with_proxies(proxies))
+        ServiceClient(Connector::new(trust, SsrfGuard { allows_private: false }).with_proxies(proxies))
     }
 
     /// Sends a request with an absolute URL, and reads the whole response.

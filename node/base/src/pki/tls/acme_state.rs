@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::challenges::{AnnounceOutcome, Challenge, Challenges};
 use super::{CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate, ServerTls, provider};
 use crate::config::Settings;
-use crate::config::acme::host;
+use crate::config::acme::url_host;
 use crate::formats::date::date_time;
 use crate::pki::pem;
 
@@ -39,9 +39,9 @@ impl AcmeCertificate {
     /// The key or the certificates are missing or damaged, or do not match.
     pub fn parse(text: &[u8]) -> Result<AcmeCertificate, String> {
         let private = PrivateKeyDer::from_pem_slice(text).map_err(|_| "contains no PEM private key")?;
-        let chain = pem::chain(pem::certificates_in(text)?, &private, &provider());
+        let chain = pem::order_chain(pem::parse_certificates(text)?, &private, &provider());
         let chain = chain.ok_or("contains no certificate for the private key")?;
-        let judged = CertificateReport::of(&chain, &ExpectedCertificate::default());
+        let judged = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
         let judged = judged.ok_or("contains a malformed certificate")?;
         let key = CertifiedKey::from_der(chain, private, &provider()).map_err(|e| e.to_string())?;
         Ok(AcmeCertificate { judged, key: Arc::new(key) })
@@ -116,8 +116,8 @@ impl AcmeState {
     ///
     /// # Errors
     /// The errors of [`Challenges::replace`].
-    pub fn accept(&self, member: NodeId, challenges: Vec<Challenge>) -> Result<AnnounceOutcome, String> {
-        let (names, issuer) = (&self.settings.acme.names, host(&self.settings.issuer));
+    pub fn accept_challenges(&self, member: NodeId, challenges: Vec<Challenge>) -> Result<AnnounceOutcome, String> {
+        let (names, issuer) = (&self.settings.acme.names, url_host(&self.settings.issuer));
         self.challenges.replace(member, challenges, |name| name == issuer || names.iter().any(|own| own == name))
     }
 
@@ -125,7 +125,7 @@ impl AcmeState {
     pub fn alarms(&self, now: Wall) -> Vec<CertificateProblem> {
         let AcmeStatus { next_order, failure, .. } = self.status().clone();
         let certificate = self.certificate.load_full();
-        let mut alarms = certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.judged.flaws(now));
+        let mut alarms = certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.judged.problems(now));
         // The CA may schedule the renewal after the time at which the warning normally starts.
         alarms.retain(|(name, _)| *name != EXPIRES_SOON || failure.is_some());
         alarms.iter_mut().for_each(|(_, detail)| detail.insert_str(0, "ACME: "));
@@ -141,7 +141,7 @@ impl AcmeState {
     }
 
     fn certificate_for(&self, host: &str) -> Option<Arc<AcmeCertificate>> {
-        let certificate = self.certificate.load_full().filter(|_| self.settings.acme.covers(host))?;
+        let certificate = self.certificate.load_full().filter(|_| self.settings.acme.covers_host(host))?;
         certificate.judged.covers(host).then_some(certificate)
     }
 }
@@ -151,7 +151,7 @@ impl ServerTls {
     /// without ACME cannot stand in for a peer, because it would not answer that peer's challenges.
     pub fn has_trusted_certificate(&self, now: Wall) -> bool {
         let Some(state) = &self.acme else { return false };
-        let issuer = host(&state.settings.issuer);
+        let issuer = url_host(&state.settings.issuer);
         match (state.certificate_for(&issuer), &self.certificate) {
             (Some(acme), _) => acme.judged.validity().contains(&now),
             (None, Some(own)) => own.has_external_ca() && own.covers(&issuer) && own.validity().contains(&now),
@@ -162,7 +162,7 @@ impl ServerTls {
     /// The reason for which `/readyz` directs clients to a peer. It restricts nothing else.
     pub fn unready_reason(&self, now: Wall) -> Option<CertificateProblem> {
         let state = self.acme.as_ref().filter(|_| !self.has_trusted_certificate(now))?;
-        let (peer, issuer) = (state.status().substitute.clone()?, host(&state.settings.issuer));
+        let (peer, issuer) = (state.status().substitute.clone()?, url_host(&state.settings.issuer));
         let detail = format!(
             "this node has no trusted certificate for {issuer}, but {peer} has one: wait for the ACME order, or fix \
              the cause that the alarm acme_failed names"
@@ -175,26 +175,26 @@ impl ServerTls {
         let Some(state) = state else { return self };
         let mut config = (*self.config).clone();
         config.alpn_protocols.push(ACME_TLS.to_vec());
-        config.cert_resolver = Arc::new(Selector { state: state.clone(), fallback: config.cert_resolver });
+        config.cert_resolver = Arc::new(CertificateSelector { state: state.clone(), fallback: config.cert_resolver });
         let (certificate, authorities) = (self.certificate.clone(), self.client_verifier.clone());
         Arc::new(ServerTls { config: Arc::new(config), certificate, client_verifier: authorities, acme: Some(state) })
     }
 }
 
 /// Chooses between a challenge certificate, the ACME certificate and `tls.cert`.
-struct Selector {
+struct CertificateSelector {
     state: Arc<AcmeState>,
     /// Resolves to `tls.cert`.
     fallback: Arc<dyn ResolvesServerCert>,
 }
 
-impl std::fmt::Debug for Selector {
+impl std::fmt::Debug for CertificateSelector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Selector").finish_non_exhaustive()
     }
 }
 
-impl ResolvesServerCert for Selector {
+impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if hello.alpn().is_some_and(|protocols| protocols.eq([ACME_TLS])) {
             return self.state.challenges.certificate(hello.server_name()?);

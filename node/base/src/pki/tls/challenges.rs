@@ -46,9 +46,9 @@ pub enum AnnounceOutcome {
 
 /// The open challenges of each member.
 #[derive(Default)]
-pub struct Challenges(Mutex<BTreeMap<NodeId, Entry>>);
+pub struct Challenges(Mutex<BTreeMap<NodeId, MemberChallenges>>);
 
-struct Entry {
+struct MemberChallenges {
     expires: Instant,
     /// Each challenge, with its certificate if it is TLS-ALPN-01.
     challenges: Vec<(Challenge, Option<Arc<CertifiedKey>>)>,
@@ -84,7 +84,7 @@ impl Challenges {
         if is_taken || table.len() >= MAX_MEMBERS {
             return Ok(AnnounceOutcome::Busy);
         }
-        table.insert(member, Entry { expires: now + CHALLENGE_LIFETIME, challenges });
+        table.insert(member, MemberChallenges { expires: now + CHALLENGE_LIFETIME, challenges });
         Ok(AnnounceOutcome::Accepted)
     }
 

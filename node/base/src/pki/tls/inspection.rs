@@ -82,26 +82,26 @@ pub struct CertificateReport {
 impl<'a> ExpectedCertificate<'a> {
     /// What clients expect of a node with these settings. The certificate need not cover the issuer's host if a proxy
     /// terminates TLS, or if the node has an ACME certificate for that host.
-    pub fn of(settings: &'a Settings) -> ExpectedCertificate<'a> {
+    pub fn from_settings(settings: &'a Settings) -> ExpectedCertificate<'a> {
         let (own, ca) = (bare_host(&settings.address), settings.gossip_ca.as_deref());
         let is_public = settings.callers.proxies.is_empty() && !settings.has_acme_issuer();
         let issuer = Some(bare_host(&settings.issuer)).filter(|_| is_public);
         let is_verified = ca.is_some() || issuer.as_ref() == Some(&own);
         let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS)));
         hosts.extend(issuer.filter(|issuer| *issuer != own).map(|issuer| (issuer, "the issuer's host")));
-        let cluster_ca = Some(settings.tls_cert.with_file_name(authority::CERTIFICATE));
+        let cluster_ca = Some(settings.tls_cert.with_file_name(authority::CA_CERT_FILE));
         ExpectedCertificate { hosts, unverified_host: (!is_verified).then_some(own), ca, authority: None, cluster_ca }
     }
 }
 
 impl CertificateReport {
     /// Inspects a chain that starts with the node's own certificate; `None` if that certificate cannot be parsed.
-    pub fn of(chain: &[CertificateDer<'_>], expected: &ExpectedCertificate<'_>) -> Option<CertificateReport> {
+    pub fn from_chain(chain: &[CertificateDer<'_>], expected: &ExpectedCertificate<'_>) -> Option<CertificateReport> {
         let (own, others) = chain.split_first()?;
         let parsed = Certificate::from_der(own).ok()?;
         let tbs = parsed.tbs_certificate();
         let seconds = |time: x509_cert::time::Time| Wall::from_seconds(time.to_unix_duration().as_secs());
-        let (hosts, issuer) = (hosts(&parsed), tbs.issuer().to_string());
+        let (hosts, issuer) = (certificate_hosts(&parsed), tbs.issuer().to_string());
         let mut required = expected.hosts.clone();
         if issuer == authority::SUBJECT {
             required.extend(expected.unverified_host.clone().map(|host| (host, OWN_ADDRESS)));
@@ -119,7 +119,7 @@ impl CertificateReport {
         let key = tbs.get_extension::<AuthorityKeyIdentifier>().ok().flatten();
         let key = key.and_then(|(_, identifier)| identifier.key_identifier).map(|key| key.as_bytes().to_vec());
         let ca_expiry = expected.cluster_ca.as_deref().zip(key.as_deref()).and_then(|(file, key_id)| {
-            authority::expiry_in(file, key_id).or_else(|| authority::expiry_in(expected.ca?, key_id))
+            authority::ca_expiry_in_file(file, key_id).or_else(|| authority::ca_expiry_in_file(expected.ca?, key_id))
         });
         Some(CertificateReport {
             not_before: seconds(tbs.validity().not_before),
@@ -135,13 +135,13 @@ impl CertificateReport {
     }
 
     /// Inspects the certificate in `tls.cert`; `None` if it cannot be loaded.
-    pub fn in_file(settings: &Settings) -> Option<CertificateReport> {
+    pub fn from_file(settings: &Settings) -> Option<CertificateReport> {
         let (chain, _) = super::load_chain(&settings.tls_cert, &settings.tls_key).ok()?;
-        CertificateReport::of(&chain, &ExpectedCertificate::of(settings))
+        CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings))
     }
 
     /// The time at which the certificate expires.
-    pub fn ends(&self) -> Wall {
+    pub fn expires_at(&self) -> Wall {
         self.not_after
     }
 
@@ -162,7 +162,7 @@ impl CertificateReport {
     }
 
     /// The key identifier of the authority that signed the certificate, if `symbolon` created that authority.
-    pub fn authority(&self) -> Option<&[u8]> {
+    pub fn ca_key_id(&self) -> Option<&[u8]> {
         self.authority_key_id.as_deref().filter(|_| self.issuer == authority::SUBJECT)
     }
 
@@ -193,7 +193,7 @@ impl CertificateReport {
     }
 
     /// The certificate's problems at this time.
-    pub fn flaws(&self, now: Wall) -> Vec<CertificateProblem> {
+    pub fn problems(&self, now: Wall) -> Vec<CertificateProblem> {
         let notice = WARNING_PERIOD.min(self.not_after.distance(self.not_before) / WARNING_LIFETIME_DIVISOR);
         let (begins, ends) = (iso_date(self.not_before), iso_date(self.not_after));
         let time_problem = if now >= self.not_after {
@@ -243,7 +243,7 @@ fn chain_status(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Pa
     let is_issuer = |der: &CertificateDer<'_>| {
         Certificate::from_der(der).is_ok_and(|one| one.tbs_certificate().subject() == issuer)
     };
-    let is_among = |path: &Path| pem::certificates(path).is_ok_and(|found| found.iter().any(is_issuer));
+    let is_among = |path: &Path| pem::read_certificates(path).is_ok_and(|found| found.iter().any(is_issuer));
     if issuer == subject || others.iter().any(is_issuer) || ca.is_some_and(is_among) {
         return ChainStatus::Known;
     }
@@ -259,7 +259,7 @@ fn chain_status(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Pa
 }
 
 /// The names and addresses in a certificate.
-pub(super) fn hosts(own: &Certificate) -> Vec<String> {
+pub(super) fn certificate_hosts(own: &Certificate) -> Vec<String> {
     let names = own.tbs_certificate().get_extension::<SubjectAltName>().ok().flatten();
     let names = names.map(|(_, SubjectAltName(names))| names).unwrap_or_default();
     let host = |name: GeneralName| match name {

@@ -12,11 +12,11 @@ use super::{TlsError, file_error, provider};
 use crate::pki::key_type;
 
 /// The error for the certificates in the file `cert` and the private key in the file `key`.
-pub(super) fn explain(
+pub(super) fn explain_mismatch(
     (cert, certificates): (&Path, &[CertificateDer<'static>]),
     (key, private): (&Path, &PrivateKeyDer<'static>),
 ) -> TlsError {
-    if let Some(problem) = key_type::unsupported(private) {
+    if let Some(problem) = key_type::describe_unsupported(private) {
         return file_error("tls.key", key, problem);
     }
     let Ok(signer) = provider().key_provider.load_private_key(private.clone_key()) else {
@@ -30,7 +30,7 @@ pub(super) fn explain(
     let parsed: Vec<_> = certificates.iter().map(|der| (der, Certificate::from_der(der).ok())).collect();
     let own = parsed.iter().find_map(|(der, certificate)| Some((*der, certificate.as_ref().filter(|c| has_key(c))?)));
     if let Some((der, certificate)) = own {
-        return file_error("tls.cert", cert, unusable(der, certificate));
+        return file_error("tls.cert", cert, rejection_reason(der, certificate));
     }
     if parsed.iter().any(|(der, certificate)| certificate.is_none() && ParsedCertificate::try_from(*der).is_err()) {
         return file_error("tls.cert", cert, "contains a damaged certificate: copy the file again");
@@ -46,7 +46,7 @@ pub(super) fn explain(
 }
 
 /// Why the TLS library rejects a certificate that has the right key.
-fn unusable(der: &CertificateDer<'_>, certificate: &Certificate) -> String {
+fn rejection_reason(der: &CertificateDer<'_>, certificate: &Certificate) -> String {
     if certificate.tbs_certificate().version() != Version::V3 {
         return "contains an X.509 version 1 certificate, which cannot have a subjectAltName: reissue it as version 3, \
                 for example by passing -extfile with a subjectAltName to `openssl x509 -req`"
@@ -63,5 +63,5 @@ fn unusable(der: &CertificateDer<'_>, certificate: &Certificate) -> String {
 fn is_intermediate_or_root(certificate: &Certificate) -> bool {
     let constraints = certificate.tbs_certificate().get_extension::<BasicConstraints>();
     matches!(constraints, Ok(Some((_, constraints))) if constraints.ca)
-        && super::inspection::hosts(certificate).is_empty()
+        && super::inspection::certificate_hosts(certificate).is_empty()
 }

@@ -110,7 +110,7 @@ pub struct ClientChain {
 
 impl ClientChain {
     /// The certificates that the client of a connection presented; `None` if there are none.
-    pub fn on(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<ClientChain> {
+    pub fn from_connection(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<ClientChain> {
         let certificates: Vec<_> =
             connection.peer_certificates()?.iter().map(|each| each.clone().into_owned()).collect();
         let tls = serving.load_full();
@@ -131,15 +131,15 @@ impl ClientChain {
 }
 
 /// The TLS configuration for a port that does not request client certificates.
-pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
+pub fn load_server_tls(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
     let config = server_config(load_chain(cert, key)?, Arc::new(NoClientAuth))?;
     Ok(Arc::new(ServerTls { config, certificate: None, client_verifier: None, acme: None }))
 }
 
 /// The TLS configuration of a node with these settings, with a report on its certificate.
-pub fn server_of(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
+pub fn server_from_settings(settings: &Settings) -> Result<Arc<ServerTls>, TlsError> {
     let (chain, key) = load_chain(&settings.tls_cert, &settings.tls_key)?;
-    let certificate = CertificateReport::of(&chain, &ExpectedCertificate::of(settings));
+    let certificate = CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings));
     Ok(Arc::new(ServerTls {
         config: server_config((chain, key), Arc::new(NoClientAuth))?,
         certificate,
@@ -157,7 +157,7 @@ pub fn server_for_clients(
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots("mtls.ca", path))?;
     let lists = revoked.map_or_else(
         || Ok(Vec::new()),
-        |path| pem::revocations(path).map_err(|problem| file_error("mtls.revoked", path, problem)),
+        |path| pem::read_crls(path).map_err(|problem| file_error("mtls.revoked", path, problem)),
     )?;
     let authorities = match roots.is_empty() {
         true => None,
@@ -173,24 +173,24 @@ pub fn server_for_clients(
 }
 
 /// A certificate chain as callers see it, with the certificate of the key first, and the key.
-type Chain = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+type ChainAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 /// Reads the certificate chain and the private key with which a node serves.
-pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<Chain, TlsError> {
-    let found = certificates("tls.cert", cert).map_err(|problem| match pem::are_swapped(cert, key) {
+pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<ChainAndKey, TlsError> {
+    let found = load_certificates("tls.cert", cert).map_err(|problem| match pem::are_swapped(cert, key) {
         true => {
             file_error("tls.cert", cert, "contains the private key, and tls.key contains the certificate: swap them")
         }
         false => problem,
     })?;
     let private = pem::private_key(key).map_err(|problem| file_error("tls.key", key, problem))?;
-    let chain = pem::chain(found.clone(), &private, &provider());
-    let chain = chain.ok_or_else(|| mismatch::explain((cert, &found), (key, &private)))?;
+    let chain = pem::order_chain(found.clone(), &private, &provider());
+    let chain = chain.ok_or_else(|| mismatch::explain_mismatch((cert, &found), (key, &private)))?;
     Ok((chain, private))
 }
 
 fn server_config(
-    (chain, private): Chain,
+    (chain, private): ChainAndKey,
     callers: Arc<dyn ClientCertVerifier>,
 ) -> Result<Arc<ServerConfig>, TlsError> {
     let mut config = ServerConfig::builder_with_provider(provider())
@@ -207,14 +207,14 @@ fn server_config(
 }
 
 /// The TLS configuration of clients of nodes. It trusts only the certificates in this file, or none if there is no file.
-pub fn client(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub fn node_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     client_with_ca("gossip.ca", ca)
 }
 
 /// The TLS configuration of clients that trust only the certificates in this file. `key` is the option that names the file.
 pub(crate) fn client_with_ca(key: &'static str, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots(key, path))?;
-    if let Some(verifier) = verifier_of(&roots) {
+    if let Some(verifier) = server_verifier(&roots) {
         return client_with_verifier(verifier, &roots);
     }
     let mut config = ClientConfig::builder_with_provider(provider())
@@ -227,7 +227,7 @@ pub(crate) fn client_with_ca(key: &'static str, ca: Option<&Path>) -> Result<Arc
 }
 
 /// Verifies servers against these CAs; `None` if there are none.
-fn verifier_of(roots: &RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
+fn server_verifier(roots: &RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
     WebPkiServerVerifier::builder_with_provider(Arc::new(roots.clone()), provider()).build().ok()
 }
 
@@ -261,13 +261,13 @@ pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 /// the system's trust store is used.
 fn for_third_party(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let roots = ca.map_or_else(|| Ok(system_roots(key)), |path| load_roots(key, path))?;
-    let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| certificates(key, path))?;
+    let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| load_certificates(key, path))?;
     with_pinning(key, roots, pinned)
 }
 
 /// The TLS configuration for a third-party server whose CA certificates are in the replicated settings.
 pub fn for_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>, String> {
-    let (pinned, mut roots) = (pem::certificates_in(text.as_bytes())?, RootCertStore::empty());
+    let (pinned, mut roots) = (pem::parse_certificates(text.as_bytes())?, RootCertStore::empty());
     for certificate in &pinned {
         roots.add(certificate.clone()).map_err(|problem| explain_ca_error(&problem).to_string())?;
     }
@@ -290,7 +290,7 @@ pub(crate) fn with_pinning(
 
 fn load_roots(key: &'static str, path: &Path) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(key, path)? {
+    for certificate in load_certificates(key, path)? {
         roots.add(certificate).map_err(|problem| file_error(key, path, explain_ca_error(&problem)))?;
     }
     Ok(roots)
@@ -315,7 +315,9 @@ fn system_roots(key: &'static str) -> RootCertStore {
 /// Whether a certificate in the file `cert` chains to a CA in the file `ca`, directly or through the others in its
 /// file.
 pub fn is_signed_by(cert: &Path, ca: &Path) -> bool {
-    let (Ok(presented), Ok(authorities)) = (pem::certificates(cert), pem::certificates(ca)) else { return false };
+    let (Ok(presented), Ok(authorities)) = (pem::read_certificates(cert), pem::read_certificates(ca)) else {
+        return false;
+    };
     is_signed_at(&presented, authorities, UnixTime::now())
 }
 
@@ -347,7 +349,7 @@ fn explain_ca_error(problem: &rustls::Error) -> String {
 /// encrypted by themselves.
 pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     if ca.is_some() {
-        return client(ca);
+        return node_client_config(ca);
     }
     let verifier = PinnedVerifier { certificate: None, ca_verifier: None, provider: provider() };
     client_with_verifier(Arc::new(verifier), &RootCertStore::empty())
@@ -356,9 +358,9 @@ pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 /// The TLS configuration of commands. It trusts a server that has the key of the certificate in this file, whatever name the certificate is for,
 /// and the certificates that the CA signed, if there is one.
 pub fn pinned_client(certificate: &Path, ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let certificate = pem::leaf(certificates("tls.cert", certificate)?);
+    let certificate = pem::find_leaf(load_certificates("tls.cert", certificate)?);
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots("gossip.ca", path))?;
-    let others = verifier_of(&roots);
+    let others = server_verifier(&roots);
     client_with_verifier(
         Arc::new(PinnedVerifier { certificate: Some(certificate), ca_verifier: others, provider: provider() }),
         &roots,
@@ -494,8 +496,8 @@ impl ServerCertVerifier for PinnedVerifier {
     }
 }
 
-fn certificates(key: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    pem::certificates(path).map_err(|problem| file_error(key, path, problem))
+fn load_certificates(key: &'static str, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    pem::read_certificates(path).map_err(|problem| file_error(key, path, problem))
 }
 
 fn file_error(key: &'static str, path: &Path, problem: impl ToString) -> TlsError {
@@ -506,5 +508,6 @@ fn file_error(key: &'static str, path: &Path, problem: impl ToString) -> TlsErro
 #[doc(hidden)]
 pub use self::{
     AnnounceOutcome as Announced, CertificateProblem as CertificateFlaw, CertificateReport as JudgedCertificate,
-    EXPIRES_SOON as ENDS_SOON, pinned_client as client_of,
+    EXPIRES_SOON as ENDS_SOON, load_server_tls as server, node_client_config as client, pinned_client as client_of,
+    server_from_settings as server_of,
 };

@@ -57,7 +57,7 @@ impl PinningVerifier {
         }
         match verify_server_name(&parsed, name) {
             Err(Error::InvalidCertificate(NotValidForNameContext { presented, .. }))
-                if is_pinned && !presented.iter().any(|name| host_in(name).is_some()) =>
+                if is_pinned && !presented.iter().any(|name| parse_san_host(name).is_some()) =>
             {
                 Ok(())
             }
@@ -65,7 +65,7 @@ impl PinningVerifier {
         }
     }
 
-    fn explain(&self, error: &CertificateError) -> String {
+    fn explain_error(&self, error: &CertificateError) -> String {
         let key = self.key;
         let date = |time: &UnixTime| iso_date(Wall::from_seconds(time.as_secs()));
         // rustls has no variants for some errors of its certificate library, and exposes only their names.
@@ -85,7 +85,8 @@ impl PinningVerifier {
                 format!("is not valid until {}: check the clocks of this node and the server", date(not_before))
             }
             CertificateError::NotValidForNameContext { expected, presented } => {
-                match presented.iter().filter_map(|name| host_in(name)).take(5).collect::<Vec<_>>().join(", ") {
+                match presented.iter().filter_map(|name| parse_san_host(name)).take(5).collect::<Vec<_>>().join(", ")
+                {
                     hosts if hosts.is_empty() => format!(
                         "names no host in subjectAltName: reissue it, or set {key} to the server's own certificate"
                     ),
@@ -114,7 +115,7 @@ impl PinningVerifier {
 }
 
 /// The host in an entry of `subjectAltName`, which rustls reports as `DnsName("…")` or `IpAddress(…)`.
-fn host_in(name: &str) -> Option<&str> {
+fn parse_san_host(name: &str) -> Option<&str> {
     let host = name.strip_prefix("DnsName(").or_else(|| name.strip_prefix("IpAddress("))?;
     Some(host.trim_end_matches(')').trim_matches('"'))
 }
@@ -131,7 +132,7 @@ impl ServerCertVerifier for PinningVerifier {
         match self.verify(end_entity, intermediates, server_name, now) {
             Ok(()) => Ok(ServerCertVerified::assertion()),
             Err(Error::InvalidCertificate(error)) => {
-                Err(Error::Other(OtherError(Arc::new(CertificateRejection(self.explain(&error))))))
+                Err(Error::Other(OtherError(Arc::new(CertificateRejection(self.explain_error(&error))))))
             }
             Err(error) => Err(error),
         }

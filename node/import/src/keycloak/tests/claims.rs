@@ -2,16 +2,16 @@
 
 use serde_json::{Value, json};
 
-use super::{export, mapper, realm, with};
-use crate::keycloak::{Options, Outcome, translate};
+use super::{import_realm, mapper, realm_export, with_fields};
+use crate::keycloak::{ComparisonOutcome, RealmOptions, translate_realm};
 
 /// The profile of the app `wiki`, and the claims that its verdict names.
-fn convert(client: &Value, settings: &Value) -> (Value, Vec<String>) {
-    let client = with(json!({ "clientId": "wiki", "secret": "wiki-secret-0123456789" }), client);
-    let files = export(&with(json!({ "clients": [client] }), settings));
-    let (source, comparison) = translate(&files, &Options::default()).unwrap();
+fn convert_client(client: &Value, settings: &Value) -> (Value, Vec<String>) {
+    let client = with_fields(json!({ "clientId": "wiki", "secret": "wiki-secret-0123456789" }), client);
+    let files = realm_export(&with_fields(json!({ "clients": [client] }), settings));
+    let (source, comparison) = translate_realm(&files, &RealmOptions::default()).unwrap();
     let verdict = &comparison.verdicts[0];
-    assert_eq!(verdict.verdict == Outcome::Unchanged, verdict.differences.is_empty());
+    assert_eq!(verdict.verdict == ComparisonOutcome::Unchanged, verdict.differences.is_empty());
     (json!(source.records.apps[0].profile), verdict.differences.iter().filter_map(|it| it.claim.clone()).collect())
 }
 
@@ -45,9 +45,10 @@ fn a_mapper_becomes_a_mapping_or_a_difference() {
         ("script-based-protocol", json!({}), Value::Null),
     ];
     for (kind, config, expected) in cases {
-        let (app, differences) = convert(&json!({ "protocolMappers": [mapper(kind, "x.y", &config)] }), &json!({}));
+        let (app, differences) =
+            convert_client(&json!({ "protocolMappers": [mapper(kind, "x.y", &config)] }), &json!({}));
         assert_eq!(differences, Vec::from_iter(expected.is_null().then_some("x")), "{kind} {config}");
-        let expected = if expected.is_null() { expected } else { with(expected, &json!({ "claim": "x.y" })) };
+        let expected = if expected.is_null() { expected } else { with_fields(expected, &json!({ "claim": "x.y" })) };
         assert_eq!(app["claim_mappings"]["x"], expected);
     }
 }
@@ -63,10 +64,13 @@ fn roles_are_sent_only_where_keycloak_sends_them() {
         (json!({}), json!({ "clientScopes": [], "keycloakVersion": "4.3.0.Final" }), sent),
         (lightweight, json!({}), json!(["introspection"])),
     ] {
-        let (app, _) = convert(&client, &settings);
+        let (app, _) = convert_client(&client, &settings);
         assert_eq!(app["claim_mappings"]["realm_access"]["targets"], expected, "{client} {settings}");
     }
-    assert_eq!(convert(&json!({ "consentRequired": true }), &json!({})).0["keycloak_roles"], json!(["wiki:*"]));
+    assert_eq!(
+        convert_client(&json!({ "consentRequired": true }), &json!({})).0["keycloak_roles"],
+        json!(["wiki:*"])
+    );
 }
 
 #[test]
@@ -75,7 +79,7 @@ fn a_renamed_role_is_withheld_and_a_hardcoded_one_is_added() {
         mapper("role-name", "", &json!({ "role": "admin", "new.role.name": "guest" })),
         mapper("hardcoded-role", "", &json!({ "role": "api.read" })),
     ];
-    let (app, differences) = convert(
+    let (app, differences) = convert_client(
         &json!({ "protocolMappers": mappers, "fullScopeAllowed": false, "defaultClientScopes": ["roles"] }),
         &json!({ "scopeMappings": [{ "client": "wiki", "roles": ["admin", "viewer", "*"] }] }),
     );
@@ -93,31 +97,35 @@ fn a_service_account_keeps_its_id_and_inherits_from_its_groups() {
         "groups": [{ "name": "a", "realmRoles": ["r"], "attributes": { "bpn": "7" }, "subGroups": [{ "name": "b" }] }],
         "users": [{ "id": "s", "serviceAccountClientId": "wiki", "enabled": true, "groups": ["/a/b"] }],
     });
-    let (app, differences) = convert(&client, &settings);
+    let (app, differences) = convert_client(&client, &settings);
     let fields =
         json!([app["service_subject"], app["service_attributes"], app["keycloak_service_roles"], differences]);
     assert_eq!(fields, json!(["s", { "bpn": ["7"] }, ["r"], []]));
-    assert_eq!(convert(&client, &json!({})).0["keycloak_service_roles"][0], "default-roles-demo");
+    assert_eq!(convert_client(&client, &json!({})).0["keycloak_service_roles"][0], "default-roles-demo");
 }
 
 #[test]
 fn a_role_that_would_be_read_as_another_clients_is_left_out() {
     let settings = json!({ "users": [{ "username": "ada", "clientRoles": { "wiki:saml": ["admin"] } }] });
-    assert_eq!(convert(&json!({}), &settings).1, ["resource_access", "aud"]);
-    assert!(!realm(&settings).records.users[0].profile.contains_key("attributes"));
+    assert_eq!(convert_client(&json!({}), &settings).1, ["resource_access", "aud"]);
+    assert!(!import_realm(&settings).records.users[0].profile.contains_key("attributes"));
 }
 
 #[test]
 fn weak_settings_are_kept_only_on_request() {
-    let files = export(
+    let files = realm_export(
         &json!({ "clients": [{ "clientId": "a", "secret": "short" }, { "clientId": "b", "publicClient": true }] }),
     );
     for allowed in [[false, false], [true, false], [false, true]] {
-        let options = Options { allows_short_secrets: allowed[0], allows_no_pkce: allowed[1], ..Options::default() };
-        let (source, comparison) = translate(&files, &options).unwrap();
+        let options =
+            RealmOptions { allows_short_secrets: allowed[0], allows_no_pkce: allowed[1], ..RealmOptions::default() };
+        let (source, comparison) = translate_realm(&files, &options).unwrap();
         let apps = source.records.apps;
         assert_eq!([apps[0].secret_hash.is_some(), apps[1].profile.contains_key("pkce_exempt")], allowed);
-        assert_eq!(Vec::from_iter(comparison.verdicts.iter().map(|it| it.verdict == Outcome::Unchanged)), allowed);
+        assert_eq!(
+            Vec::from_iter(comparison.verdicts.iter().map(|it| it.verdict == ComparisonOutcome::Unchanged)),
+            allowed
+        );
     }
 }
 
@@ -128,7 +136,7 @@ fn an_optional_scope_that_keycloak_does_not_list_stays_unlisted() {
         "protocolMappers": [mapper("group-membership", "groups", &json!({}))],
     });
     let roles = mapper("usermodel-realm-role", "roles", &json!({ "multivalued": "true" }));
-    let (app, differences) = convert(
+    let (app, differences) = convert_client(
         &json!({ "fullScopeAllowed": false, "optionalClientScopes": ["extra"], "protocolMappers": [roles] }),
         &json!({ "clientScopes": [scope], "scopeMappings": [{ "clientScope": "extra", "roles": ["admin"] }] }),
     );

@@ -3,22 +3,24 @@
 use serde_json::{Value, json};
 use symbolon_api::import::ImportedApp;
 
-use super::{has_note, mapper, realm, with};
-use crate::Source;
+use super::{has_note, import_realm, mapper, with_fields};
+use crate::ParsedExport;
 
-fn convert(fields: &Value, settings: &Value) -> Source {
-    let client = with(json!({ "clientId": "wiki", "secret": "wiki-secret-0123456789" }), fields);
-    realm(&with(json!({ "clients": [client] }), settings))
+fn convert_client(fields: &Value, settings: &Value) -> ParsedExport {
+    let client = with_fields(json!({ "clientId": "wiki", "secret": "wiki-secret-0123456789" }), fields);
+    import_realm(&with_fields(json!({ "clients": [client] }), settings))
 }
 
-fn app(fields: &Value, settings: &Value) -> ImportedApp {
-    convert(fields, settings).records.apps.remove(0)
+fn imported_app(fields: &Value, settings: &Value) -> ImportedApp {
+    convert_client(fields, settings).records.apps.remove(0)
 }
 
 #[test]
 fn a_plain_client_gets_keycloaks_defaults() {
-    let source =
-        convert(&json!({ "redirectUris": ["https://wiki.example/*"] }), &json!({ "accessTokenLifespan": 300 }));
+    let source = convert_client(
+        &json!({ "redirectUris": ["https://wiki.example/*"] }),
+        &json!({ "accessTokenLifespan": 300 }),
+    );
     let expected = json!({
         "client_name": "wiki",
         "keycloak_realm": "demo",
@@ -45,7 +47,7 @@ fn a_plain_client_gets_keycloaks_defaults() {
 fn client_settings_become_profile_fields() {
     let attribute = |name: &str, value: &str| json!({ "attributes": { name: value } });
     let audience = mapper("audience", "", &json!({ "included.client.audience": "api" }));
-    let logout = with(attribute("backchannel.logout.url", "/out"), &json!({ "rootUrl": "http://wiki:80/" }));
+    let logout = with_fields(attribute("backchannel.logout.url", "/out"), &json!({ "rootUrl": "http://wiki:80/" }));
     let cases = [
         (
             json!({ "standardFlowEnabled": false, "serviceAccountsEnabled": true }),
@@ -67,7 +69,7 @@ fn client_settings_become_profile_fields() {
         (json!({ "protocolMappers": [audience] }), "audience", json!(["api"])),
     ];
     for (fields, field, expected) in cases {
-        assert_eq!(json!(app(&fields, &json!({})).profile)[field], expected, "{fields}");
+        assert_eq!(json!(imported_app(&fields, &json!({})).profile)[field], expected, "{fields}");
     }
 }
 
@@ -86,7 +88,7 @@ fn only_a_secret_that_keycloak_would_accept_is_imported() {
         (json!({ "clientAuthenticatorType": "client-x509" }), "client_secret_basic", false),
     ];
     for (fields, method, has_secret) in cases {
-        let app = app(&fields, &json!({}));
+        let app = imported_app(&fields, &json!({}));
         assert_eq!((&app.profile["token_endpoint_auth_method"], app.secret.is_some()), (&json!(method), has_secret));
     }
 }
@@ -114,7 +116,7 @@ fn redirect_uris_are_never_widened_and_every_loss_is_reported() {
     for (entry, uri, is_reported) in cases {
         let attributes = json!({ "pkce.code.challenge.method": "S256" });
         let fields = json!({ "rootUrl": "https://wiki.example", "redirectUris": [entry], "attributes": attributes });
-        let source = convert(&fields, &json!({}));
+        let source = convert_client(&fields, &json!({}));
         assert_eq!(source.records.apps[0].profile["redirect_uris"], json!(uri.as_slice()), "{entry}");
         assert_eq!(has_note(&source, "client wiki"), is_reported, "{entry}");
     }
@@ -123,7 +125,7 @@ fn redirect_uris_are_never_widened_and_every_loss_is_reported() {
     {
         let fields =
             json!({ "redirectUris": ["https://a.example/"], "attributes": { "post.logout.redirect.uris": list } });
-        assert_eq!(app(&fields, &json!({})).profile["post_logout_redirect_uris"], uris);
+        assert_eq!(imported_app(&fields, &json!({})).profile["post_logout_redirect_uris"], uris);
     }
 }
 
@@ -142,7 +144,7 @@ fn only_clients_that_keycloak_did_not_check_can_introspect_all_tokens() {
         ("24.0.5", json!({ "enabled": false }), false),
     ];
     for (version, fields, expected) in cases {
-        let app = app(&fields, &json!({ "keycloakVersion": version }));
+        let app = imported_app(&fields, &json!({ "keycloakVersion": version }));
         assert_eq!(app.profile.contains_key("introspects_all"), expected, "{version} {fields}");
     }
 }
@@ -152,14 +154,14 @@ fn a_public_client_without_https_is_reported() {
     for (uri, is_reported) in [("https://a.example/*", false), ("http://a.example/*", true), ("app:/cb", true)] {
         let attributes = json!({ "pkce.code.challenge.method": "S256" });
         let fields = json!({ "publicClient": true, "redirectUris": [uri], "attributes": attributes });
-        assert_eq!(has_note(&convert(&fields, &json!({})), "client wiki"), is_reported, "{uri}");
+        assert_eq!(has_note(&convert_client(&fields, &json!({})), "client wiki"), is_reported, "{uri}");
     }
 }
 
 #[test]
 fn an_app_whose_rule_is_lost_admits_no_user() {
     let policy = |kind: &str, code: &str| json!({ "authorizationSettings": { "policies": [{ "type": kind, "config": { "code": code } }] } });
-    assert!(app(&policy("js", "// generated\n$evaluation.grant();\n"), &json!({})).everyone);
+    assert!(imported_app(&policy("js", "// generated\n$evaluation.grant();\n"), &json!({})).everyone);
     let cases = [
         (json!({ "enabled": false }), json!({})),
         (json!({}), json!({ "enabled": false })),
@@ -170,11 +172,11 @@ fn an_app_whose_rule_is_lost_admits_no_user() {
         (json!({}), json!({ "browserFlow": "missing" })),
     ];
     for (fields, settings) in cases {
-        let source = convert(&fields, &settings);
+        let source = convert_client(&fields, &settings);
         let app = &source.records.apps[0];
         assert!(!app.everyone && app.groups.is_empty() && has_note(&source, "client wiki"), "{fields} {settings}");
     }
-    assert!(app(&json!({ "authenticationFlowBindingOverrides": { "browser": "" } }), &json!({})).everyone);
+    assert!(imported_app(&json!({ "authenticationFlowBindingOverrides": { "browser": "" } }), &json!({})).everyone);
 }
 
 #[test]
@@ -197,7 +199,7 @@ fn the_browser_flow_decides_access_and_the_second_factor() {
             { "alias": "browser", "authenticationExecutions": top },
             { "alias": "more", "authenticationExecutions": steps },
         ] });
-        let app = app(&json!({}), &flows);
+        let app = imported_app(&json!({}), &flows);
         assert_eq!((app.everyone, app.second_factor), expected, "{requirement} {steps}");
     }
 }
@@ -212,7 +214,7 @@ fn scope_mappings_limit_roles_and_scopes() {
         "users": account(true),
     });
     let fields = json!({ "fullScopeAllowed": false, "serviceAccountsEnabled": true, "optionalClientScopes": ["admin", "notes"] });
-    let records = convert(&fields, &settings).records;
+    let records = convert_client(&fields, &settings).records;
     let profile = &records.apps[0].profile;
     assert_eq!(profile["keycloak_roles"], json!([":a:b", "api:read", "wiki:*"]));
     assert_eq!(profile["keycloak_service_roles"], json!([":a:b", "hidden", "wiki:own"]));
@@ -221,14 +223,18 @@ fn scope_mappings_limit_roles_and_scopes() {
     assert_eq!(Vec::from_iter(records.scopes.iter().map(|scope| &*scope.name)), ["admin", "notes"]);
 
     settings["users"] = account(false);
-    assert_eq!(app(&fields, &settings).profile["grant_types"], json!(["authorization_code", "refresh_token"]));
+    assert_eq!(
+        imported_app(&fields, &settings).profile["grant_types"],
+        json!(["authorization_code", "refresh_token"])
+    );
 }
 
 #[test]
 fn built_in_clients_are_skipped_and_saml_clients_are_reported() {
     let clients = ["account", "admin-cli", "realm-management", "my-realm"].map(|id| json!({ "clientId": id }));
-    let source =
-        realm(&json!({ "clients": ([&clients[..], &[json!({ "clientId": "sp", "protocol": "saml" })]].concat()) }));
+    let source = import_realm(
+        &json!({ "clients": ([&clients[..], &[json!({ "clientId": "sp", "protocol": "saml" })]].concat()) }),
+    );
     assert_eq!(Vec::from_iter(source.records.apps.iter().map(|app| &*app.client_id)), ["my-realm"]);
     assert!(has_note(&source, "client sp") && !has_note(&source, "client account"));
 }

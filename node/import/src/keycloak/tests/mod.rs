@@ -3,42 +3,43 @@
 use serde_json::{Value, json};
 
 use super::{read, read_realm, rename_client_references};
-use crate::{File, MAX_ERRORS, MAX_USERS, Source};
+use crate::{InputFile, MAX_ERRORS, MAX_USERS, ParsedExport};
 
 mod claims;
 mod clients;
 mod repair;
 mod users;
 
-fn file(name: &str, bytes: impl Into<Vec<u8>>) -> File {
-    File { name: name.to_owned(), bytes: bytes.into().into() }
+fn file(name: &str, bytes: impl Into<Vec<u8>>) -> InputFile {
+    InputFile { name: name.to_owned(), bytes: bytes.into().into() }
 }
 
-fn with(mut base: Value, fields: &Value) -> Value {
+fn with_fields(mut base: Value, fields: &Value) -> Value {
     base.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     base
 }
 
 /// The realm `demo` with these fields.
-fn export(fields: &Value) -> [File; 1] {
-    [file("demo.json", with(json!({ "realm": "demo", "enabled": true }), fields).to_string())]
+fn realm_export(fields: &Value) -> [InputFile; 1] {
+    [file("demo.json", with_fields(json!({ "realm": "demo", "enabled": true }), fields).to_string())]
 }
 
-fn realm(fields: &Value) -> Source {
-    read(&export(fields)).unwrap()
+fn import_realm(fields: &Value) -> ParsedExport {
+    read(&realm_export(fields)).unwrap()
 }
 
 /// A mapper for all tokens.
 fn mapper(kind: &str, claim: &str, config: &Value) -> Value {
-    let config = with(json!({ "claim.name": claim, "id.token.claim": "true", "access.token.claim": "true" }), config);
+    let config =
+        with_fields(json!({ "claim.name": claim, "id.token.claim": "true", "access.token.claim": "true" }), config);
     json!({ "protocolMapper": format!("oidc-{kind}-mapper"), "config": config })
 }
 
-fn has_note(source: &Source, record: &str) -> bool {
+fn has_note(source: &ParsedExport, record: &str) -> bool {
     source.notes.iter().any(|note| note.location.ends_with(record))
 }
 
-fn summary(source: &Source) -> Value {
+fn summary(source: &ParsedExport) -> Value {
     let users = Vec::from_iter(source.records.users.iter().map(|user| json!([user.name, user.sub, user.groups])));
     json!([source.realm, users, source.records.groups.len()])
 }
@@ -55,7 +56,7 @@ fn every_layout_and_encoding_gives_the_same_records() {
     let settings = json!({ "realm": "demo", "enabled": true, "groups": [{ "name": "büro", "subGroups": null }] });
     let users =
         [json!({ "id": "1", "username": "zoë", "groups": ["/büro"] }), json!({ "id": "2", "username": "bo" })];
-    let whole = with(settings.clone(), &json!({ "users": users }));
+    let whole = with_fields(settings.clone(), &json!({ "users": users }));
     let text = serde_json::to_string_pretty(&whole).unwrap();
     let part = |user: &Value| json!({ "realm": "demo", "users": [user] }).to_string();
     let master = json!({ "realm": "master", "id": "m", "users": [{ "username": "root" }] });
@@ -126,7 +127,7 @@ fn errors_and_lists_are_limited() {
 
 #[test]
 fn providers_that_are_not_imported_are_named() {
-    let source = realm(&json!({
+    let source = import_realm(&json!({
         "identityProviders": [{ "alias": "github", "enabled": true }, { "alias": "old", "enabled": false }],
         "components": { "org.keycloak.storage.UserStorageProvider": [{ "name": "ldap" }] },
     }));
@@ -136,7 +137,7 @@ fn providers_that_are_not_imported_are_named() {
 #[test]
 fn a_frontend_url_is_reported() {
     for (url, is_reported) in [("https://sso.example/auth", true), ("", false)] {
-        let source = realm(&json!({ "attributes": { "frontendUrl": url } }));
+        let source = import_realm(&json!({ "attributes": { "frontendUrl": url } }));
         assert_eq!(has_note(&source, &format!("frontend URL {url}")), is_reported);
     }
 }
@@ -151,7 +152,7 @@ fn a_renamed_client_keeps_its_roles_and_audience() {
         "clientId": "shop", "serviceAccountsEnabled": true, "fullScopeAllowed": false,
         "defaultClientScopes": ["roles"], "protocolMappers": [audience],
     });
-    let mut records = realm(&json!({
+    let mut records = import_realm(&json!({
         "clients": [shop, { "clientId": "shop:eu" }],
         "groups": [{ "name": "staff", "clientRoles": roles }],
         "users": [

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{export, mapper, with};
-use crate::keycloak::{Edit, Options, Record, repair};
+use super::{mapper, realm_export, with_fields};
+use crate::keycloak::{RealmOptions, RecordIndex, RepairEdit, prepare_repair};
 
-fn convert(record: Record, stored: &Value) -> Edit {
+fn repair_record(record: RecordIndex, stored: &Value) -> RepairEdit {
     let mappers = [
         mapper("usermodel-realm-role", "roles", &json!({ "multivalued": "true" })),
         mapper("usermodel-attribute", "team", &json!({ "user.attribute": "unit" })),
@@ -15,15 +15,19 @@ fn convert(record: Record, stored: &Value) -> Edit {
         "username": "ada", "realmRoles": ["admin", "viewer"], "attributes": { "unit": ["a"] },
         "clientRoles": { "realm-management": ["view-events"] },
     });
-    let files = export(&json!({ "clients": [{ "clientId": "wiki", "protocolMappers": mappers }], "users": [user] }));
-    repair(&files, &Options::default()).unwrap().1.convert(record, stored)
+    let files =
+        realm_export(&json!({ "clients": [{ "clientId": "wiki", "protocolMappers": mappers }], "users": [user] }));
+    prepare_repair(&files, &RealmOptions::default()).unwrap().1.convert(record, stored)
 }
 
 #[test]
 fn a_user_regains_nothing_that_was_removed() {
     let (both, viewer) = (json!(["admin", "viewer"]), json!(["viewer"]));
     let user = |roles: &Value, copy: &Value, team: Value| {
-        convert(Record::User(0), &json!({ "claims": { "realm_roles": roles, "roles": copy, "team": team } }))
+        repair_record(
+            RecordIndex::User(0),
+            &json!({ "claims": { "realm_roles": roles, "roles": copy, "team": team } }),
+        )
     };
     let intact = json!({ "realm_roles": both, "client_roles": ["realm-management:view-events"], "unit": ["a"] });
     for (edit, attributes) in [
@@ -63,17 +67,17 @@ fn an_app_regains_nothing_that_was_removed() {
         (json!({ "mapped_claims_only": true }), "/claim_mappings", Value::Null),
     ];
     for (change, pointer, expected) in cases {
-        let stored = with(imported.clone(), &change);
-        let repaired = with(stored.clone(), &json!(convert(Record::App(0), &stored).patch));
+        let stored = with_fields(imported.clone(), &change);
+        let repaired = with_fields(stored.clone(), &json!(repair_record(RecordIndex::App(0), &stored).patch));
         assert_eq!(repaired.pointer(pointer).unwrap_or(&Value::Null), &expected, "{change}");
-        assert!(convert(Record::App(0), &repaired).patch.is_empty());
+        assert!(repair_record(RecordIndex::App(0), &repaired).patch.is_empty());
     }
 }
 
 #[test]
 fn an_app_with_its_own_mappings_is_left_unchanged_with_a_warning() {
     let stored = json!({ "claim_mappings": { "own": { "source": "groups", "claim": "teams" } } });
-    let edit = convert(Record::App(0), &stored);
+    let edit = repair_record(RecordIndex::App(0), &stored);
     assert!(edit.patch.is_empty());
     assert!(edit.notes.iter().any(|note| note.contains("loses")));
 }

@@ -12,7 +12,7 @@ const GRAM_BYTES: [usize; 5] = [1, 2, 3, 4, 7];
 
 /// The part of an entry in which a text occurs.
 #[derive(Clone, Copy)]
-enum Field {
+enum FilterField {
     /// Matches substrings.
     Topic,
     Name,
@@ -21,7 +21,7 @@ enum Field {
 
 /// Passes each word and bit mask of a text to `take`. Failures have additional bits, so that a search for the failures
 /// of a busy app skips its successful requests.
-fn hash(field: Field, text: &str, is_failure: bool, mut take: impl FnMut(usize, u64)) {
+fn for_each_filter_mask(field: FilterField, text: &str, is_failure: bool, mut take: impl FnMut(usize, u64)) {
     let mut item = |bytes: &[u8], bits: u32| {
         // FNV-1a, followed by a round of SplitMix64.
         let mut state = 0xcbf2_9ce4_8422_2325 ^ ((2 * field as u64 + u64::from(is_failure)) << 8);
@@ -33,12 +33,12 @@ fn hash(field: Field, text: &str, is_failure: bool, mut take: impl FnMut(usize, 
         take((state >> 40) as usize, (0..bits).fold(0, |mask, bit| mask | (1 << ((state >> (6 * bit)) & 63))));
     };
     match field {
-        Field::Topic => {
+        FilterField::Topic => {
             for length in GRAM_BYTES {
                 text.as_bytes().windows(length).for_each(|gram| item(gram, 3));
             }
         }
-        Field::Name | Field::Actor => item(text.as_bytes(), 6),
+        FilterField::Name | FilterField::Actor => item(text.as_bytes(), 6),
     }
 }
 
@@ -49,16 +49,16 @@ impl FilterBuilder {
         FilterBuilder(vec![0; MAX_WORDS])
     }
 
-    pub(super) fn add(&mut self, line: &SearchableEntry<'_>) {
-        let mut insert = |field: Field, text: &str| {
+    pub(super) fn add_entry(&mut self, line: &SearchableEntry<'_>) {
+        let mut insert = |field: FilterField, text: &str| {
             for is_failure in [false].into_iter().chain(line.is_failure().then_some(true)) {
-                hash(field, text, is_failure, |word, mask| self.0[word % MAX_WORDS] |= mask);
+                for_each_filter_mask(field, text, is_failure, |word, mask| self.0[word % MAX_WORDS] |= mask);
             }
         };
-        line.topics().for_each(|topic| insert(Field::Topic, topic));
-        line.names().into_iter().chain(line.users()).for_each(|name| insert(Field::Name, name));
+        line.searchable_texts().for_each(|topic| insert(FilterField::Topic, topic));
+        line.object_names().into_iter().chain(line.users()).for_each(|name| insert(FilterField::Name, name));
         let actors = [Some(&*line.actor), line.proven_caller(), line.acting_user()];
-        actors.into_iter().flatten().for_each(|actor| insert(Field::Actor, actor));
+        actors.into_iter().flatten().for_each(|actor| insert(FilterField::Actor, actor));
     }
 
     pub(super) fn finish(self) -> Vec<u8> {
@@ -76,42 +76,48 @@ impl FilterBuilder {
 }
 
 /// The texts of a search. A matching entry contains a term of each list.
-pub(super) struct Terms(Vec<Vec<Term>>);
+pub(super) struct SearchTerms(Vec<Vec<SearchTerm>>);
 
-struct Term {
+struct SearchTerm {
     /// The text as it appears in JSON.
     escaped: String,
     bits: Vec<(usize, u64)>,
 }
 
-impl Terms {
-    pub(super) fn of(query: &AuditSearch) -> Terms {
-        let term = |field: Field| {
+impl SearchTerms {
+    pub(super) fn from_query(query: &AuditSearch) -> SearchTerms {
+        let term = |field: FilterField| {
             move |text: &String| {
                 let (quoted, mut bits) = (serde_json::Value::from(text.as_str()).to_string(), Vec::new());
-                hash(field, text, query.failures, |word, mask| bits.push((word, mask)));
-                Term { escaped: quoted[1..quoted.len() - 1].to_owned(), bits }
+                for_each_filter_mask(field, text, query.failures, |word, mask| bits.push((word, mask)));
+                SearchTerm { escaped: quoted[1..quoted.len() - 1].to_owned(), bits }
             }
         };
-        let mut lists: Vec<Vec<Term>> = [query.users.iter().map(term(Field::Name)).collect()].into();
-        lists.push(query.alias.iter().map(term(Field::Name)).collect());
+        let mut lists: Vec<Vec<SearchTerm>> = [query.users.iter().map(term(FilterField::Name)).collect()].into();
+        lists.push(query.alias.iter().map(term(FilterField::Name)).collect());
         if query.actor.is_some() {
             lists.push(
-                query.actor.iter().chain(&query.proven).chain(&query.actor_users).map(term(Field::Actor)).collect(),
+                query
+                    .actor
+                    .iter()
+                    .chain(&query.proven)
+                    .chain(&query.actor_users)
+                    .map(term(FilterField::Actor))
+                    .collect(),
             );
         }
         if query.subject.is_some() {
             let texts = || query.subject.iter().chain(&query.also);
-            let names = texts().chain(&query.subject_users).map(term(Field::Name));
-            let actor = query.acting.iter().map(term(Field::Actor));
-            lists.push(texts().map(term(Field::Topic)).chain(names).chain(actor).collect());
+            let names = texts().chain(&query.subject_users).map(term(FilterField::Name));
+            let actor = query.acting.iter().map(term(FilterField::Actor));
+            lists.push(texts().map(term(FilterField::Topic)).chain(names).chain(actor).collect());
         }
         if query.failures {
             // This is the beginning of both the field `refused` and the action `refusals`.
-            lists.push(vec![Term { escaped: "\"refus".to_owned(), bits: Vec::new() }]);
+            lists.push(vec![SearchTerm { escaped: "\"refus".to_owned(), bits: Vec::new() }]);
         }
         lists.retain(|list| !list.is_empty());
-        Terms(lists)
+        SearchTerms(lists)
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -2,10 +2,10 @@
 //!
 //! Consecutive rows form a block, whose last row stores a header and a Bloom filter. New rows get IDs above that row's,
 //! and deleting it deletes the summary. A summary therefore never misses a row, whichever build writes to the table.
-//! Rows without a summary are searched one by one until [`maintain`] reaches them.
+//! Rows without a summary are searched one by one until [`maintain_index`] reaches them.
 
 use rusqlite::Connection;
-use symbolon_server_base::ports::{AuditSearch, LineKind, OriginFilter, SearchableEntry};
+use symbolon_server_base::ports::{AuditEntryKind, AuditSearch, OriginFilter, SearchableEntry};
 
 use super::audit_filter::FilterBuilder;
 
@@ -14,50 +14,53 @@ const VERSION: i64 = 1;
 /// The size of a full block. Each row counts as at least [`MIN_ROW_BYTES`], so a block has at most 256 rows.
 const BLOCK_BYTES: i64 = 256 << 10;
 const MIN_ROW_BYTES: i64 = 1 << 10;
-/// The most blocks that one call of [`maintain`] summarizes, and the most that it evicts from for each kind.
+/// The most blocks that one call of [`maintain_index`] summarizes, and the most that it evicts from for each kind.
 const MAX_BLOCKS: usize = 16;
 
 // The flags of a header, for the entries that its block contains.
-const OWN: i64 = 1;
-const FAILURE: i64 = 2;
-const MARKER: i64 = 4;
-const RENAME: i64 = 8;
+const HAS_OWN_ENTRY: i64 = 1;
+const HAS_FAILURE: i64 = 2;
+const HAS_MARKER: i64 = 4;
+const HAS_RENAME: i64 = 8;
 
 /// The rows with IDs above `after`, up to and including `last`.
 #[derive(Clone, Copy)]
-pub(super) struct Span {
+pub(super) struct RowSpan {
     pub(super) after: i64,
     pub(super) last: i64,
     /// `None` if the rows have no summary.
-    pub(super) header: Option<Header>,
+    pub(super) header: Option<BlockHeader>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Header {
+pub(super) struct BlockHeader {
     after: i64,
     earliest_ms: i64,
     pub(super) latest_ms: i64,
     flags: i64,
     bytes: i64,
-    /// The number of rows of each [`LineKind`].
+    /// The number of rows of each [`AuditEntryKind`].
     counts: [i64; 4],
 }
 
-impl Span {
-    pub(super) fn count(&self, kind: LineKind) -> i64 {
+impl RowSpan {
+    pub(super) fn count(&self, kind: AuditEntryKind) -> i64 {
         self.header.map_or(0, |header| header.counts[kind as usize])
     }
 
     /// Returns false only if none of the rows matches.
     pub(super) fn may_match(&self, query: &AuditSearch) -> bool {
-        let Some(Header { earliest_ms, latest_ms, flags, .. }) = self.header else { return true };
-        let has_replicated = self.count(LineKind::Replicated) > 0;
+        let Some(BlockHeader { earliest_ms, latest_ms, flags, .. }) = self.header else { return true };
+        let has_replicated = self.count(AuditEntryKind::Replicated) > 0;
         let has_authors = match query.authors {
             OriginFilter::All => true,
-            OriginFilter::This => flags & OWN != 0 || (query.replicated && has_replicated),
-            OriginFilter::Others(_) => self.count(LineKind::Receipt) > 0 || (!query.replicated && has_replicated),
+            OriginFilter::This => flags & HAS_OWN_ENTRY != 0 || (query.replicated && has_replicated),
+            OriginFilter::Others(_) => {
+                self.count(AuditEntryKind::Receipt) > 0 || (!query.replicated && has_replicated)
+            }
         };
-        let required = [(query.failures, FAILURE), (query.markers, MARKER), (query.alias.is_some(), RENAME)];
+        let required =
+            [(query.failures, HAS_FAILURE), (query.markers, HAS_MARKER), (query.alias.is_some(), HAS_RENAME)];
         has_authors
             && required.into_iter().all(|(is_required, flag)| !is_required || flags & flag != 0)
             && latest_ms >= query.since_ms
@@ -65,7 +68,7 @@ impl Span {
     }
 
     /// Passes the ID, time and JSON of each row to `take`, from the lowest ID, until it returns false.
-    pub(super) fn each_row(
+    pub(super) fn for_each_row(
         &self,
         connection: &Connection,
         mut take: impl FnMut(i64, i64, &[u8]) -> bool,
@@ -82,15 +85,15 @@ impl Span {
     }
 }
 
-impl Header {
-    fn add(&mut self, at_ms: i64, line: &SearchableEntry<'_>, bytes: usize) {
+impl BlockHeader {
+    fn add_entry(&mut self, at_ms: i64, line: &SearchableEntry<'_>, bytes: usize) {
         let written_ms = line.written_ms.unwrap_or(at_ms);
         self.earliest_ms = self.earliest_ms.min(at_ms).min(written_ms);
         self.latest_ms = self.latest_ms.max(at_ms).max(written_ms);
-        self.flags |= OWN * i64::from(line.node.is_none())
-            + FAILURE * i64::from(line.is_failure())
-            + MARKER * i64::from(line.is_marker())
-            + RENAME * i64::from(line.renames().next().is_some());
+        self.flags |= HAS_OWN_ENTRY * i64::from(line.node.is_none())
+            + HAS_FAILURE * i64::from(line.is_failure())
+            + HAS_MARKER * i64::from(line.is_marker())
+            + HAS_RENAME * i64::from(line.renames().next().is_some());
         self.bytes += MIN_ROW_BYTES.max(bytes as i64);
         self.counts[line.kind() as usize] += 1;
     }
@@ -101,46 +104,46 @@ impl Header {
         fields.into_iter().chain(self.counts).chain([checksum]).flat_map(i64::to_le_bytes).collect()
     }
 
-    fn decode(encoded: &[u8]) -> Option<Header> {
+    fn decode(encoded: &[u8]) -> Option<BlockHeader> {
         let fields = <[[u8; 8]; 11]>::try_from(encoded.as_chunks::<8>().0).ok()?.map(i64::from_le_bytes);
         let [version, after, earliest_ms, latest_ms, flags, bytes, counts @ .., _] = fields;
         // A damaged count could evict rows that are still within the limit.
         let is_valid = version == VERSION && fields.into_iter().fold(0, i64::wrapping_add) == 0;
-        is_valid.then_some(Header { after, earliest_ms, latest_ms, flags, bytes, counts })
+        is_valid.then_some(BlockHeader { after, earliest_ms, latest_ms, flags, bytes, counts })
     }
 }
 
 /// Divides all IDs into ascending spans. The last one has no summary and no upper bound.
-pub(super) fn spans(connection: &Connection) -> rusqlite::Result<Vec<Span>> {
+pub(super) fn read_spans(connection: &Connection) -> rusqlite::Result<Vec<RowSpan>> {
     let mut select = connection.prepare_cached(
         "SELECT id, block_header FROM audit INDEXED BY audit_blocks WHERE block_header IS NOT NULL ORDER BY id",
     )?;
     let (mut rows, mut spans, mut after) = (select.query([])?, Vec::new(), 0);
     while let Some(row) = rows.next()? {
-        let Some(header) = row.get_ref(1)?.as_bytes().ok().and_then(Header::decode) else { continue };
+        let Some(header) = row.get_ref(1)?.as_bytes().ok().and_then(BlockHeader::decode) else { continue };
         if header.after > after {
-            spans.push(Span { after, last: header.after, header: None });
+            spans.push(RowSpan { after, last: header.after, header: None });
         }
         let last = row.get(0)?;
-        spans.push(Span { after: after.max(header.after), last, header: Some(header) });
+        spans.push(RowSpan { after: after.max(header.after), last, header: Some(header) });
         after = last;
     }
-    spans.push(Span { after, last: i64::MAX, header: None });
+    spans.push(RowSpan { after, last: i64::MAX, header: None });
     Ok(spans)
 }
 
 /// Evicts the oldest rows of each kind that has more than `max_rows`, and summarizes the rows without a summary. It
 /// does a bounded amount of work, and returns true if more may remain.
-pub(super) fn maintain(connection: &Connection, max_rows: i64) -> rusqlite::Result<bool> {
-    let mut spans = spans(connection)?;
-    for kind in [LineKind::Routine, LineKind::Change, LineKind::Receipt] {
+pub(super) fn maintain_index(connection: &Connection, max_rows: i64) -> rusqlite::Result<bool> {
+    let mut spans = read_spans(connection)?;
+    for kind in [AuditEntryKind::Routine, AuditEntryKind::Change, AuditEntryKind::Receipt] {
         let mut excess = spans.iter().map(|span| span.count(kind)).sum::<i64>() - max_rows;
         for span in spans.iter_mut().filter(|span| span.count(kind) > 0).take(MAX_BLOCKS) {
             excess -= span.count(kind);
             if excess < 0 {
                 break;
             }
-            evict(connection, span, kind)?;
+            evict_rows(connection, span, kind)?;
         }
     }
     spans.dedup_by(|next, span| {
@@ -157,24 +160,24 @@ pub(super) fn maintain(connection: &Connection, max_rows: i64) -> rusqlite::Resu
             clear_summary(connection, previous.last)?;
             span.after = previous.after;
         }
-        while let Some(last) = summarize(connection, span)? {
+        while let Some(last) = summarize_block(connection, span)? {
             (span.after, budget) = (last, budget - 1);
             if budget == 0 {
                 return Ok(true);
             }
         }
         // The remaining IDs have no rows, so the next block can cover them.
-        if let Some(&Span { last, header: Some(header), .. }) = spans.get(index + 1) {
-            let header = Header { after: span.after, ..header }.encode();
+        if let Some(&RowSpan { last, header: Some(header), .. }) = spans.get(index + 1) {
+            let header = BlockHeader { after: span.after, ..header }.encode();
             connection.execute("UPDATE audit SET block_header = ?2 WHERE id = ?1", (last, header))?;
         }
     }
     Ok(false)
 }
 
-fn evict(connection: &Connection, span: &mut Span, kind: LineKind) -> rusqlite::Result<()> {
+fn evict_rows(connection: &Connection, span: &mut RowSpan, kind: AuditEntryKind) -> rusqlite::Result<()> {
     let mut ids = Vec::new();
-    span.each_row(connection, |id, _, json| {
+    span.for_each_row(connection, |id, _, json| {
         ids.extend((SearchableEntry::parse(json).kind() == kind).then_some(id));
         true
     })?;
@@ -191,14 +194,20 @@ fn clear_summary(connection: &Connection, id: i64) -> rusqlite::Result<()> {
 }
 
 /// Summarizes the first block of a span, and returns its last ID. The table's newest rows wait until they fill a block.
-fn summarize(connection: &Connection, span: Span) -> rusqlite::Result<Option<i64>> {
-    let mut header =
-        Header { after: span.after, earliest_ms: i64::MAX, latest_ms: i64::MIN, flags: 0, bytes: 0, counts: [0; 4] };
+fn summarize_block(connection: &Connection, span: RowSpan) -> rusqlite::Result<Option<i64>> {
+    let mut header = BlockHeader {
+        after: span.after,
+        earliest_ms: i64::MAX,
+        latest_ms: i64::MIN,
+        flags: 0,
+        bytes: 0,
+        counts: [0; 4],
+    };
     let (mut filter, mut last) = (FilterBuilder::new(), None);
-    span.each_row(connection, |id, at_ms, json| {
+    span.for_each_row(connection, |id, at_ms, json| {
         let line = SearchableEntry::parse(json);
-        header.add(at_ms, &line, json.len());
-        filter.add(&line);
+        header.add_entry(at_ms, &line, json.len());
+        filter.add_entry(&line);
         last = Some(id);
         header.bytes < BLOCK_BYTES
     })?;

@@ -9,7 +9,7 @@ use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_server_base::ports::{AuditLog, StoreError};
 
-use super::sqlite::classify;
+use super::sqlite::classify_error;
 
 /// The most rows in one transaction, during which the replica's commits wait.
 const BATCH_ROWS: i64 = 1000;
@@ -39,7 +39,7 @@ pub(super) struct SqliteAuditLog {
 
 impl SqliteAuditLog {
     fn run<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, StoreError> {
-        query(&self.connection).map_err(|source| classify(&self.path, source))
+        query(&self.connection).map_err(|source| classify_error(&self.path, source))
     }
 }
 

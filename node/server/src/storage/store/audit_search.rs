@@ -4,52 +4,57 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use rusqlite::Connection;
-use symbolon_server_base::ports::{AuditSearch, LineKind, LinePosition, OriginFilter, SearchableEntry};
+use symbolon_server_base::ports::{AuditEntryKind, AuditPosition, AuditSearch, OriginFilter, SearchableEntry};
 
-use super::audit_filter::Terms;
-use super::audit_index::{self, Span};
+use super::audit_filter::SearchTerms;
+use super::audit_index::{self, RowSpan};
 
 /// An entry's ID, time and JSON.
 type StoredLine = (i64, i64, Vec<u8>);
 
-struct Search<'a> {
+struct TableSearch<'a> {
     connection: &'a Connection,
     past: &'a AuditSearch,
-    terms: Terms,
+    terms: SearchTerms,
     /// The latest matches so far.
-    found: BTreeMap<LinePosition, StoredLine>,
+    found: BTreeMap<AuditPosition, StoredLine>,
 }
 
 /// Returns the latest matching entries, the latest first.
 pub(super) fn read(connection: &Connection, query: &AuditSearch) -> rusqlite::Result<Vec<StoredLine>> {
     let snapshot = connection.unchecked_transaction()?;
-    let mut spans = audit_index::spans(&snapshot)?;
+    let mut spans = audit_index::read_spans(&snapshot)?;
     spans.retain(|span| query.limit > 0 && span.may_match(query) && query.before.is_none_or(|id| span.after < id));
     spans.reverse();
-    let latest_ms = |span: &Span| span.header.map_or(i64::MAX, |header| header.latest_ms);
+    let latest_ms = |span: &RowSpan| span.header.map_or(i64::MAX, |header| header.latest_ms);
     if query.by_time {
         spans.sort_by_key(|span| Reverse(latest_ms(span)));
     }
-    let mut search = Search { connection: &snapshot, past: query, terms: Terms::of(query), found: BTreeMap::new() };
+    let mut search = TableSearch {
+        connection: &snapshot,
+        past: query,
+        terms: SearchTerms::from_query(query),
+        found: BTreeMap::new(),
+    };
     for span in spans {
         if search.is_too_old(latest_ms(&span)) {
             break;
         }
         if search.may_match(&span)? {
-            search.scan(&span)?;
+            search.scan_span(&span)?;
         }
     }
     Ok(search.found.into_values().rev().collect())
 }
 
-impl Search<'_> {
+impl TableSearch<'_> {
     /// Whether the result is full, and a further row with this time cannot enter it.
     fn is_too_old(&self, time_ms: i64) -> bool {
         let is_older = || self.found.first_key_value().is_some_and(|(oldest, _)| time_ms < oldest.time_ms);
         self.found.len() >= self.past.limit && (!self.past.by_time || is_older())
     }
 
-    fn may_match(&self, span: &Span) -> rusqlite::Result<bool> {
+    fn may_match(&self, span: &RowSpan) -> rusqlite::Result<bool> {
         if span.header.is_none() || self.terms.is_empty() {
             return Ok(true);
         }
@@ -59,7 +64,7 @@ impl Search<'_> {
         })
     }
 
-    fn scan(&mut self, span: &Span) -> rusqlite::Result<()> {
+    fn scan_span(&mut self, span: &RowSpan) -> rusqlite::Result<()> {
         let (connection, query) = (self.connection, self.past);
         let is_of_peers = matches!(query.authors, OriginFilter::Others(_));
         let hides_covered = is_of_peers && !query.actor.as_deref().is_some_and(|actor| actor.starts_with("node "));
@@ -82,8 +87,8 @@ impl Search<'_> {
                 continue;
             }
             let position = match query.by_time {
-                true => LinePosition::new(line.time_ms(at_ms, query), line.entry_id.as_deref(), id),
-                false => LinePosition::new(0, None, id),
+                true => AuditPosition::new(line.time_ms(at_ms, query), line.entry_id.as_deref(), id),
+                false => AuditPosition::new(0, None, id),
             };
             self.found.insert(position, (id, at_ms, json.to_vec()));
             if self.found.len() > query.limit {
@@ -96,7 +101,7 @@ impl Search<'_> {
 
 /// Whether an entry is the receipt of a change that has a replicated entry.
 fn is_covered(connection: &Connection, id: i64, line: &SearchableEntry<'_>) -> rusqlite::Result<bool> {
-    if line.kind() != LineKind::Receipt {
+    if line.kind() != AuditEntryKind::Receipt {
         return Ok(false);
     }
     let find = |select: &str, parameter: i64, test: &dyn Fn(SearchableEntry<'_>) -> Option<i64>| {

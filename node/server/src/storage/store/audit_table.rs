@@ -3,7 +3,7 @@
 use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::wire::audit;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server_base::ports::{AuditExtent, LineKind, SearchableEntry};
+use symbolon_server_base::ports::{AuditEntryKind, AuditExtent, SearchableEntry};
 
 use super::audit_index;
 use super::audit_replication::{EXPIRED_UNTIL, stored_time};
@@ -33,33 +33,33 @@ pub(super) fn extend_table(connection: &Connection) -> rusqlite::Result<()> {
     transaction.commit()
 }
 
-pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite::Result<()> {
+pub(super) fn insert_entry(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite::Result<()> {
     let at_ms = audit::key_time(key).map_or(0, |at| i64::try_from(at.0).unwrap_or(i64::MAX));
     let mut insert =
         connection.prepare_cached("INSERT OR IGNORE INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)")?;
-    if insert.execute((at_ms, line, AuditKey::of(at_ms, line).map(|key| key.1)))? == 0 {
+    if insert.execute((at_ms, line, AuditKey::from_encoded(at_ms, line).map(|key| key.1)))? == 0 {
         return Ok(());
     }
     let interval = (MAINTENANCE_ROWS / (1 + line.len() as i64 / 1024)).max(1);
     if connection.last_insert_rowid() % interval == 0 {
-        audit_index::maintain(connection, MAX_ROWS)?;
+        audit_index::maintain_index(connection, MAX_ROWS)?;
     }
     Ok(())
 }
 
-pub(super) fn extent(connection: &Connection) -> rusqlite::Result<AuditExtent> {
+pub(super) fn read_extent(connection: &Connection) -> rusqlite::Result<AuditExtent> {
     let snapshot = connection.unchecked_transaction()?;
     let ends = "SELECT id, at_ms, (SELECT max(id) FROM audit) FROM audit ORDER BY id LIMIT 1";
     let ends = snapshot.query_row(ends, [], |row| <(i64, i64, i64)>::try_from(row)).optional()?;
     let Some((first, first_ms, last)) = ends else { return Ok(AuditExtent::default()) };
     // Older builds evict the lowest IDs, whatever their kind.
     let mut evicted_until_ms = (first > 1 && last > MAX_ROWS).then_some(first_ms);
-    let spans = audit_index::spans(&snapshot)?;
-    for kind in [LineKind::Routine, LineKind::Change] {
+    let spans = audit_index::read_spans(&snapshot)?;
+    for kind in [AuditEntryKind::Routine, AuditEntryKind::Change] {
         // Deletion by age can remove summaries, which lowers the count until the next maintenance.
         let is_full = spans.iter().map(|span| span.count(kind)).sum::<i64>() >= MAX_ROWS - MAX_ROWS / 100;
         let Some(oldest) = spans.iter().find(|span| is_full && span.count(kind) > 0) else { continue };
-        oldest.each_row(&snapshot, |_, at_ms, json| {
+        oldest.for_each_row(&snapshot, |_, at_ms, json| {
             let is_oldest = SearchableEntry::parse(json).kind() == kind;
             evicted_until_ms = evicted_until_ms.max(is_oldest.then_some(at_ms));
             !is_oldest

@@ -13,7 +13,7 @@ use symbolon_core::wire::row;
 use symbolon_server_base::ports::StoreError;
 
 use super::migration::{link_with_suffix, needs_migration, remove, remove_wal};
-use super::sqlite::{classify, connect, create_private, each_row, lock};
+use super::sqlite::{classify_error, connect, create_private, for_each_row, lock_database};
 use super::writer::upsert_sql;
 
 /// The suffix of a former database after a backup took its place.
@@ -24,8 +24,8 @@ const REPLACED_SUFFIX: &str = "before-restore";
 ///
 /// # Errors
 /// One of the two files cannot be read or written, or no node could boot from the copy.
-pub fn copy(database: &Path, to: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
-    let sqlite = |source| classify(database, source);
+pub fn copy_database(database: &Path, to: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
+    let sqlite = |source| classify_error(database, source);
     let connection = connect(database)?;
     if needs_migration(&connection).map_err(sqlite)? {
         return Err(invalid_database(
@@ -37,28 +37,28 @@ pub fn copy(database: &Path, to: &Path, auditor: &StoreVerifier) -> Result<usize
     remove(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
     create_private(to)?;
     // An error here is about the new file, unless the database cannot be read.
-    connection.execute("VACUUM INTO ?1", [name]).map_err(|source| classify(to, source))?;
-    check(to, auditor)
+    connection.execute("VACUUM INTO ?1", [name]).map_err(|source| classify_error(to, source))?;
+    verify_copy(to, auditor)
 }
 
 /// Reads a database copy as a booting node would. Returns the number of peers in the copy.
 ///
 /// # Errors
 /// The copy cannot be read, or does not match its own digest.
-pub fn check(path: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
-    let sqlite = |source| classify(path, source);
+pub fn verify_copy(path: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
+    let sqlite = |source| classify_error(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
     let (mut audit, mut outcome, mut peers) = (auditor.clone().begin(), Ok(()), 0);
-    let checksums = each_row(&connection, |row| {
+    let checksums = for_each_row(&connection, |row| {
         peers += usize::from(row.table == Table::Pinned && !row::is_statement_key(&row.key));
         if outcome.is_ok() {
-            outcome = audit.take(row);
+            outcome = audit.check_row(row);
         }
     })
     .map_err(sqlite)?;
     outcome.map_err(|problem| invalid_database(path, &problem.to_string()))?;
-    match verdict == "ok" && audit.is_sound() {
+    match verdict == "ok" && audit.is_consistent() {
         true => checksums.verify().map(|()| peers).map_err(sqlite),
         false => Err(invalid_database(path, "the data does not match its stored digest")),
     }
@@ -69,17 +69,17 @@ pub fn check(path: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> 
 /// # Errors
 /// The copy cannot be read.
 pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
-    let sqlite = |source| classify(path, source);
+    let sqlite = |source| classify_error(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
     // A restored database gets its mark only at the next boot.
-    let metas = values(&connection, Table::Meta).map_err(sqlite)?;
+    let metas = table_values(&connection, Table::Meta).map_err(sqlite)?;
     let is_restored = metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.put_back.is_some()));
-    let records = values(&connection, Table::Records).map_err(sqlite)?;
+    let records = table_values(&connection, Table::Records).map_err(sqlite)?;
     let own = records.iter().filter_map(|value| row::read_record(value).ok()).find(|record| record.node == node);
     Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(RecoveryMark::blocks_serving))
 }
 
-fn values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
+fn table_values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
     let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
     statement.query_map([], |row| row.get(0))?.collect()
 }
@@ -99,14 +99,14 @@ impl LockedDatabase {
     ///
     /// # Errors
     /// A node has the database open.
-    pub fn take(path: &Path) -> Result<LockedDatabase, StoreError> {
-        Ok(LockedDatabase { path: path.to_owned(), _lock: lock(path)? })
+    pub fn acquire(path: &Path) -> Result<LockedDatabase, StoreError> {
+        Ok(LockedDatabase { path: path.to_owned(), _lock: lock_database(path)? })
     }
 
     /// The node that last wrote to the database; `None` if the database is missing or unreadable.
     pub fn owner(&self) -> Option<NodeId> {
         let connection = connect(&self.path).ok()?;
-        let values = |table: Table| values(&connection, table);
+        let values = |table: Table| table_values(&connection, table);
         let meta = row::read_meta(values(Table::Meta).ok()?.first()?).ok()?;
         let mut records = values(Table::Records).ok()?.into_iter().filter_map(|value| row::read_record(&value).ok());
         records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)
@@ -117,9 +117,9 @@ impl LockedDatabase {
     ///
     /// # Errors
     /// The copy is not a node's database.
-    pub fn mark_members(&self, copy: &Path, is_current: bool) -> Result<bool, StoreError> {
-        let former = Connection::open_with_flags(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE);
-        let metas = former.and_then(|former| values(&former, Table::Meta)).unwrap_or_default();
+    pub fn mark_members_unverified(&self, copy: &Path, is_current: bool) -> Result<bool, StoreError> {
+        let previous = Connection::open_with_flags(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE);
+        let metas = previous.and_then(|previous| table_values(&previous, Table::Meta)).unwrap_or_default();
         if is_current && !metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.has_restored_members))
         {
             return Ok(false);
@@ -171,7 +171,7 @@ impl LockedDatabase {
 /// Changes the meta row of a database copy, from which the next boot learns how it was restored. This drops the
 /// checksums, which the first commit stores again.
 fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> Result<(), StoreError> {
-    let sqlite = |source| classify(copy, source);
+    let sqlite = |source| classify_error(copy, source);
     let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;
     let table = Table::Meta;
     let query = format!("SELECT value FROM {} WHERE key = ?1", table.name());

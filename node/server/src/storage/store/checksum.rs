@@ -9,7 +9,7 @@ use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row::{META_KEY, VERSION};
 
-use super::sqlite::{corruption, each_row_of};
+use super::sqlite::{corruption_error, for_each_table_row};
 use super::writer::upsert_sql;
 
 /// The start of the meta row in CBOR: an array of the version and a map. The next byte counts the map's fields.
@@ -19,7 +19,7 @@ const FIELD_START: &[u8] = b"\x1asums\x58\x20";
 
 /// Wrapping sums of row hashes, so that a commit reads only the rows that it replaces.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-struct Sums {
+struct RowHashSums {
     data: u128,
     /// Separate, because opening a database adds pinned peers outside any batch.
     pinned: u128,
@@ -28,8 +28,8 @@ struct Sums {
 /// The checksums of a database's rows, and the checksums that were stored with them.
 #[derive(Default)]
 pub(super) struct Checksums {
-    actual: Sums,
-    stored: Option<Sums>,
+    actual: RowHashSums,
+    stored: Option<RowHashSums>,
     /// The meta row's key and value, without the checksums.
     meta: Option<(Vec<u8>, Vec<u8>)>,
     has_records: bool,
@@ -37,8 +37,8 @@ pub(super) struct Checksums {
 
 impl Checksums {
     /// Reads only what is required to verify the pinned peers.
-    pub(super) fn of_pins(connection: &Connection) -> rusqlite::Result<Checksums> {
-        each_row_of(connection, &[Table::Pinned, Table::Meta], drop)
+    pub(super) fn read_for_pins(connection: &Connection) -> rusqlite::Result<Checksums> {
+        for_each_table_row(connection, &[Table::Pinned, Table::Meta], drop)
     }
 
     /// Adds a row that was read, and returns it as the replica wrote it.
@@ -48,17 +48,17 @@ impl Checksums {
             self.meta = Some((key.clone(), value.clone()));
         }
         self.has_records |= table == Table::Records;
-        self.add(table, hash(table, &key, &value));
+        self.add_hash(table, hash_row(table, &key, &value));
         Row { table, key, value: Some(value) }
     }
 
     /// Fails if the rows that were read are not the rows that were written.
     pub(super) fn verify(&self) -> rusqlite::Result<()> {
         if self.has_records && self.meta.is_none() {
-            return Err(corruption("the meta row is missing"));
+            return Err(corruption_error("the meta row is missing"));
         }
         if trigger(Mutant::RowChecksumIgnored, self.stored.is_some_and(|stored| stored != self.actual)) {
-            return Err(corruption("the data does not match its stored checksum"));
+            return Err(corruption_error("the data does not match its stored checksum"));
         }
         Ok(())
     }
@@ -70,18 +70,18 @@ impl Checksums {
     /// Stores the actual checksum of the pinned peers, and leaves the other one unchanged.
     pub(super) fn accept_pins(&self, connection: &Connection) -> rusqlite::Result<()> {
         match self.stored.filter(|_| !self.pins_match()) {
-            Some(stored) => self.write_meta(connection, Sums { pinned: self.actual.pinned, ..stored }),
+            Some(stored) => self.write_meta(connection, RowHashSums { pinned: self.actual.pinned, ..stored }),
             None => Ok(()),
         }
     }
 
     /// Accounts for a row that is about to be written or deleted, other than the meta row.
-    pub(super) fn replace(&mut self, connection: &Connection, row: &Row) -> rusqlite::Result<()> {
+    pub(super) fn update_for_row(&mut self, connection: &Connection, row: &Row) -> rusqlite::Result<()> {
         let Row { table, key, value } = row;
         let mut select = connection.prepare_cached(&format!("SELECT value FROM {} WHERE key = ?1", table.name()))?;
-        let old = select.query_row([key], |old| Ok(hash(*table, key, old.get_ref(0)?.as_blob()?))).optional()?;
-        let new = value.as_ref().map_or(0, |value| hash(*table, key, value));
-        self.add(*table, new.wrapping_sub(old.unwrap_or(0)));
+        let old = select.query_row([key], |old| Ok(hash_row(*table, key, old.get_ref(0)?.as_blob()?))).optional()?;
+        let new = value.as_ref().map_or(0, |value| hash_row(*table, key, value));
+        self.add_hash(*table, new.wrapping_sub(old.unwrap_or(0)));
         Ok(())
     }
 
@@ -89,29 +89,30 @@ impl Checksums {
     pub(super) fn store(&mut self, connection: &Connection, meta: Option<&[u8]>) -> rusqlite::Result<()> {
         if let Some(meta) = meta {
             let old = self.meta.replace((META_KEY.to_vec(), meta.to_vec()));
-            let old = old.filter(|(key, _)| key == META_KEY).map_or(0, |(key, old)| hash(Table::Meta, &key, &old));
-            self.add(Table::Meta, hash(Table::Meta, META_KEY, meta).wrapping_sub(old));
+            let old =
+                old.filter(|(key, _)| key == META_KEY).map_or(0, |(key, old)| hash_row(Table::Meta, &key, &old));
+            self.add_hash(Table::Meta, hash_row(Table::Meta, META_KEY, meta).wrapping_sub(old));
         }
         self.write_meta(connection, self.actual)
     }
 
-    fn write_meta(&self, connection: &Connection, sums: Sums) -> rusqlite::Result<()> {
+    fn write_meta(&self, connection: &Connection, sums: RowHashSums) -> rusqlite::Result<()> {
         let Some((key, meta)) = self.meta.as_ref().filter(|(key, _)| key == META_KEY) else { return Ok(()) };
         connection.prepare_cached(upsert_sql(Table::Meta))?.execute((key, with_field(meta, sums))).map(drop)
     }
 
-    fn add(&mut self, table: Table, hash: u128) {
+    fn add_hash(&mut self, table: Table, hash: u128) {
         let sum = if table == Table::Pinned { &mut self.actual.pinned } else { &mut self.actual.data };
         *sum = sum.wrapping_add(hash);
     }
 }
 
-fn hash(table: Table, key: &[u8], value: &[u8]) -> u128 {
+fn hash_row(table: Table, key: &[u8], value: &[u8]) -> u128 {
     let bytes = [table.name().as_bytes(), &(key.len() as u64).to_be_bytes(), key, value].concat();
     u128::from_be_bytes(Digest::of(&bytes).0)
 }
 
-fn with_field(meta: &[u8], Sums { data, pinned }: Sums) -> Vec<u8> {
+fn with_field(meta: &[u8], RowHashSums { data, pinned }: RowHashSums) -> Vec<u8> {
     match meta.strip_prefix(&META_START) {
         // One byte counts up to 23 fields.
         Some([count @ 0xa0..=0xb6, fields @ ..]) => {
@@ -121,11 +122,11 @@ fn with_field(meta: &[u8], Sums { data, pinned }: Sums) -> Vec<u8> {
     }
 }
 
-fn remove_field(meta: &mut Vec<u8>) -> Option<Sums> {
+fn remove_field(meta: &mut Vec<u8>) -> Option<RowHashSums> {
     let (rest, pinned) = meta.strip_prefix(&META_START)?.split_last_chunk()?;
     let (rest, data) = rest.split_last_chunk()?;
     let (count, fields) = rest.strip_suffix(FIELD_START)?.split_first()?;
-    let sums = Sums { data: u128::from_be_bytes(*data), pinned: u128::from_be_bytes(*pinned) };
+    let sums = RowHashSums { data: u128::from_be_bytes(*data), pinned: u128::from_be_bytes(*pinned) };
     *meta = [&META_START[..], &[count.wrapping_sub(1)], fields].concat();
     Some(sums)
 }

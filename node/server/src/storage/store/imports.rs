@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::imports::{self, ImportRecord};
 use symbolon_server_base::config::IMPORTS_EXTENSION;
-use symbolon_server_base::crypto::identity::write_over;
+use symbolon_server_base::crypto::identity::write_atomically;
 use symbolon_server_base::ports::StoreError;
 
 /// The path of the import record of the node with this peers file.
@@ -35,7 +35,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Row>, StoreError> {
 /// Replaces the record atomically. A failure does not stop the node, whose identity may be on a read-only volume; the
 /// next start tries again.
 pub(super) fn write(path: &Path, record: &[u8]) {
-    if let Err(problem) = write_over(path, record, 0o600) {
+    if let Err(problem) = write_atomically(path, record, 0o600) {
         tracing::warn!(
             %problem,
             path = %path.display(),

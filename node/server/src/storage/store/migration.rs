@@ -1,8 +1,8 @@
 //! Migrates a database from the previous version to the current one.
 //!
-//! The new database is built beside the former one and replaces it atomically. So the path always holds a complete
-//! database, and an interrupted migration starts over. The former file is kept under another name, to allow a rollback
-//! to the former build.
+//! The new database is built next to the old one and replaces it atomically. So the path always has a complete
+//! database, and an interrupted migration starts over. The old file is kept under another name, to allow a rollback
+//! to the previous build.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use symbolon_core::replica::{Row, StoreCheck, Table};
-use symbolon_server_base::crypto::identity::write_over;
+use symbolon_server_base::crypto::identity::write_atomically;
 use symbolon_server_base::ports::StoreError;
 
-use super::sqlite::{connect, create_private, each_row, prepare};
+use super::sqlite::{connect, create_private, for_each_row, prepare_database};
 use super::writer::upsert_sql;
 
 /// The suffix of the former files, which are kept.
@@ -35,14 +35,14 @@ pub(super) fn needs_migration(connection: &Connection) -> rusqlite::Result<bool>
     };
     Ok(has_tables
         && match first(Table::Meta)? {
-            Some(meta) => meta.is_former(),
-            None => first(Table::Pinned)?.is_some_and(|pinned| pinned.is_former()),
+            Some(meta) => meta.is_previous_version(),
+            None => first(Table::Pinned)?.is_some_and(|pinned| pinned.is_previous_version()),
         })
 }
 
-/// Migrates the database at `path`, which `former` has open, and keeps a copy of the file with the pinned peers.
+/// Migrates the open database at `path`, and keeps a copy of the file with the pinned peers.
 pub(super) fn migrate(path: &Path, peers: &Path, former: Connection) -> Result<(), StoreError> {
-    let kept = replace(path, peers, former)
+    let kept = replace_database(path, peers, former)
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
         former = %kept.display(),
@@ -88,19 +88,19 @@ impl From<StoreError> for MigrationError {
     }
 }
 
-/// Puts the new database in the place of the former one. Returns the name that the former file has now.
-fn replace(path: &Path, peers: &Path, former: Connection) -> Result<PathBuf, MigrationError> {
+/// Replaces the old database with the new one. Returns the new name of the old file.
+fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<PathBuf, MigrationError> {
     // If the database path is a symlink, the old and the new file belong at its target.
     let path = fs::canonicalize(path)?;
     let new = with_suffix(&path, UNFINISHED_SUFFIX);
     remove(&new)?;
-    if let Err(problem) = write_new(&former, &new) {
+    if let Err(problem) = write_new_database(&previous, &new) {
         remove(&new)?;
         return Err(problem);
     }
-    drop(former);
+    drop(previous);
     match fs::read(peers) {
-        Ok(text) => write_over(&with_suffix(peers, OLD_VERSION_SUFFIX), &text, 0o600)?,
+        Ok(text) => write_atomically(&with_suffix(peers, OLD_VERSION_SUFFIX), &text, 0o600)?,
         Err(e) if e.kind() == ErrorKind::NotFound => {}
         Err(e) => return Err(e.into()),
     }
@@ -112,37 +112,37 @@ fn replace(path: &Path, peers: &Path, former: Connection) -> Result<PathBuf, Mig
 
 /// Writes the new database and reads it back. Afterwards the old and the new database are each a single file, without a
 /// write-ahead log.
-fn write_new(former: &Connection, path: &Path) -> Result<(), MigrationError> {
-    remove_wal(former)?;
+fn write_new_database(previous: &Connection, path: &Path) -> Result<(), MigrationError> {
+    remove_wal(previous)?;
     create_private(path)?;
     let new = connect(path)?;
     // The new database is written without a write-ahead log, which would take as much space once more.
     remove_wal(&new)?;
-    prepare(path, &new)?;
+    prepare_database(path, &new)?;
     let transaction = new.unchecked_transaction()?;
     let mut outcome = Ok(());
-    each_row(former, |row| {
+    for_each_row(previous, |row| {
         if outcome.is_ok() {
-            outcome = add(&transaction, row);
+            outcome = insert_upgraded_row(&transaction, row);
         }
     })?;
     outcome?;
     transaction.commit()?;
     let (mut audit, mut outcome) = (StoreCheck::default(), Ok(()));
-    each_row(&new, |row| {
+    for_each_row(&new, |row| {
         if outcome.is_ok() {
-            outcome = audit.take(row);
+            outcome = audit.check_row(row);
         }
     })?;
     outcome.map_err(|problem| MigrationError::Damaged(problem.to_string()))?;
-    if !audit.is_sound() {
+    if !audit.is_consistent() {
         return Err(MigrationError::Damaged("the data does not match its stored digest".into()));
     }
     drop(new);
     Ok(File::open(path)?.sync_all()?)
 }
 
-fn add(new: &Connection, row: Row) -> Result<(), MigrationError> {
+fn insert_upgraded_row(new: &Connection, row: Row) -> Result<(), MigrationError> {
     let table = row.table;
     let row = row.upgrade().map_err(|problem| MigrationError::Damaged(problem.to_string()))?;
     new.prepare_cached(upsert_sql(table))?.execute((row.key, row.value))?;

@@ -14,7 +14,7 @@ mod pins;
 mod sqlite;
 mod writer;
 
-pub use backup::{LockedDatabase, check, copy, is_unconfirmed};
+pub use backup::{LockedDatabase, copy_database, is_unconfirmed, verify_copy};
 pub use migration::link_with_suffix;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;
@@ -23,4 +23,4 @@ pub use writer::Database;
 
 // Released names.
 #[doc(hidden)]
-pub use self::{LockedDatabase as Stopped, link_with_suffix as keep};
+pub use self::{LockedDatabase as Stopped, copy_database as copy, link_with_suffix as keep, verify_copy as check};

@@ -14,55 +14,55 @@ use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row;
 
 use super::checksum::Checksums;
-use super::sqlite::{corruption, each_row_of};
+use super::sqlite::{corruption_error, for_each_table_row};
 
 const HEADER: &str = "symbolon-peers-v1";
-const MISMATCH: &str = "the pinned peers do not match their stored checksum";
+const CHECKSUM_ERROR: &str = "the pinned peers do not match their stored checksum";
 /// The longest file that is read, in bytes. A line holds a peer, or a signed statement about a member.
 const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 
 /// Adds the peers in the file that are missing in the database. If the database was lost, these are all of them. If the file was lost, it is
 /// written again, so that both are never missing at one time.
-pub(super) fn restore(path: &Path, connection: &Connection) -> io::Result<()> {
+pub(super) fn restore_pins(path: &Path, connection: &Connection) -> io::Result<()> {
     let copies = read(path)?;
     merge(connection, copies.as_deref()).map_err(io::Error::other)?;
-    if copies.is_none() { recreate(path, connection) } else { Ok(()) }
+    if copies.is_none() { recreate_file(path, connection) } else { Ok(()) }
 }
 
 /// Verifies the pinned peers in the database, and adds those of the file.
 fn merge(connection: &Connection, copies: Option<&[Row]>) -> rusqlite::Result<()> {
     let mut rows = Vec::new();
-    each_row_of(connection, &[Table::Pinned], |row| rows.push(row))?;
+    for_each_table_row(connection, &[Table::Pinned], |row| rows.push(row))?;
     // An older build adds the file's peers without updating the checksum, and may end before its first batch.
-    if copies != Some(&rows[..]) && !Checksums::of_pins(connection)?.pins_match() {
-        return Err(corruption(MISMATCH));
+    if copies != Some(&rows[..]) && !Checksums::read_for_pins(connection)?.pins_match() {
+        return Err(corruption_error(CHECKSUM_ERROR));
     }
     let transaction = connection.unchecked_transaction()?;
     for Row { key, value, .. } in copies.unwrap_or_default() {
         transaction.execute("INSERT OR IGNORE INTO pinned (key, value) VALUES (?1, ?2)", (key, value))?;
     }
-    Checksums::of_pins(&transaction)?.accept_pins(&transaction)?;
+    Checksums::read_for_pins(&transaction)?.accept_pins(&transaction)?;
     transaction.commit()
 }
 
 /// The rows of the peers file, ordered by key; `None` if the file is missing.
 fn read(path: &Path) -> io::Result<Option<Vec<Row>>> {
     let text = match fs::metadata(path) {
-        Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged()),
+        Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged_file_error()),
         Ok(_) => fs::read_to_string(path)?,
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(e),
     };
     let mut lines = text.lines();
     if lines.next() != Some(HEADER) {
-        return Err(damaged());
+        return Err(damaged_file_error());
     }
     let mut rows = Vec::new();
     for line in lines {
-        let (key, value) = line.split_once(' ').ok_or_else(damaged)?;
-        let decode = |text: &str| STANDARD_NO_PAD.decode(text).map_err(|_| damaged());
+        let (key, value) = line.split_once(' ').ok_or_else(damaged_file_error)?;
+        let decode = |text: &str| STANDARD_NO_PAD.decode(text).map_err(|_| damaged_file_error());
         let row = Row { table: Table::Pinned, key: decode(key)?, value: Some(decode(value)?) };
-        rows.push(row.upgrade().map_err(|_| damaged())?);
+        rows.push(row.upgrade().map_err(|_| damaged_file_error())?);
     }
     rows.sort_by(|one, other| one.key.cmp(&other.key));
     Ok(Some(rows))
@@ -77,7 +77,7 @@ pub fn has_peers(path: &Path) -> bool {
 
 /// Rewrites the missing peers file. A write error does not keep the node from starting, since the database has the
 /// peers.
-fn recreate(path: &Path, connection: &Connection) -> io::Result<()> {
+fn recreate_file(path: &Path, connection: &Connection) -> io::Result<()> {
     let has_any = connection.query_row("SELECT EXISTS (SELECT 1 FROM pinned)", [], |row| row.get(0));
     if has_any.map_err(io::Error::other)? {
         match sync_file(path, connection) {
@@ -95,8 +95,8 @@ fn recreate(path: &Path, connection: &Connection) -> io::Result<()> {
 /// Rewrites the peers file atomically from the database.
 pub(super) fn sync_file(path: &Path, connection: &Connection) -> io::Result<()> {
     // Damage must not spread to the copy from which the node recovers.
-    if !Checksums::of_pins(connection).map_err(io::Error::other)?.pins_match() {
-        return Err(io::Error::other(MISMATCH));
+    if !Checksums::read_for_pins(connection).map_err(io::Error::other)?.pins_match() {
+        return Err(io::Error::other(CHECKSUM_ERROR));
     }
     let mut statement = connection.prepare_cached("SELECT key, value FROM pinned").map_err(io::Error::other)?;
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).map_err(io::Error::other)?;
@@ -122,7 +122,7 @@ pub fn write(path: &Path, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) ->
     File::open(directory)?.sync_all()
 }
 
-fn damaged() -> io::Error {
+fn damaged_file_error() -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
         "the file is damaged: restore it from a backup, or remove it and pin the peers again",

@@ -12,7 +12,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::row;
-use symbolon_server_base::permissions::OTHERS;
+use symbolon_server_base::permissions::OTHERS_BITS;
 use symbolon_server_base::ports::{
     AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
 };
@@ -64,28 +64,30 @@ impl SqliteStorage {
         &self,
         mut observe: impl FnMut(&Row) + Send,
     ) -> Result<(Database, RecoveredRows), StoreError> {
-        let lock = lock(&self.path)?;
+        let lock = lock_database(&self.path)?;
         let import_record = imports::read(&imports::path_for(&self.peers))?;
         create_private(&self.path)?;
         check_header(&self.path)?;
         let mut connection = connect(&self.path)?;
         // This comes before any row is read, because the tables of a newer schema could look damaged.
         supported_version(&self.path, &connection)?;
-        if migration::needs_migration(&connection).map_err(|source| classify(&self.path, source))? {
+        if migration::needs_migration(&connection).map_err(|source| classify_error(&self.path, source))? {
             migration::migrate(&self.path, &self.peers, connection)?;
             connection = connect(&self.path)?;
         }
-        prepare(&self.path, &connection)?;
-        pins::restore(&self.peers, &connection).map_err(|source| match source.downcast::<rusqlite::Error>() {
-            Ok(source) => classify(&self.path, source),
-            Err(source) => StoreError::Io { path: self.peers.clone(), source },
+        prepare_database(&self.path, &connection)?;
+        pins::restore_pins(&self.peers, &connection).map_err(|source| {
+            match source.downcast::<rusqlite::Error>() {
+                Ok(source) => classify_error(&self.path, source),
+                Err(source) => StoreError::Io { path: self.peers.clone(), source },
+            }
         })?;
         import_record.iter().for_each(&mut observe);
         let (connection, checksums, mut recovered) =
-            load(connection, observe).map_err(|source| classify(&self.path, source))?;
-        import_record.into_iter().for_each(|row| recovered.take(DecodedRow::of(row)));
+            load(connection, observe).map_err(|source| classify_error(&self.path, source))?;
+        import_record.into_iter().for_each(|row| recovered.add_row(DecodedRow::decode(row)));
         if self.has_damaged_copy() {
-            recovered.note_damaged_copy();
+            recovered.record_damaged_copy();
         }
         connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         let (path, peers) = (self.path.clone(), self.peers.clone());
@@ -112,7 +114,7 @@ impl Storage for SqliteStorage {
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
-        let _lock = lock(&self.path)?;
+        let _lock = lock_database(&self.path)?;
         let seconds = self.clock.now().wall.seconds();
         let new_path = |suffix: &str| -> PathBuf {
             let mut name = self.path.clone().into_os_string();
@@ -133,11 +135,11 @@ impl Storage for SqliteStorage {
     }
 
     fn audit_extent(&self) -> Result<AuditExtent, StoreError> {
-        audit_table::extent(&connect(&self.path)?).map_err(|source| classify(&self.path, source))
+        audit_table::read_extent(&connect(&self.path)?).map_err(|source| classify_error(&self.path, source))
     }
 
     fn past(&self, query: &AuditSearch) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
-        audit_search::read(&connect(&self.path)?, query).map_err(|source| classify(&self.path, source))
+        audit_search::read(&connect(&self.path)?, query).map_err(|source| classify_error(&self.path, source))
     }
 
     fn room(&self) -> Option<DiskSpace> {
@@ -153,7 +155,7 @@ impl Storage for SqliteStorage {
 
 /// Locks the database for this process. The lock is on a separate file, so that a program that only reads the
 /// database cannot take it by accident.
-pub(super) fn lock(path: &Path) -> Result<File, StoreError> {
+pub(super) fn lock_database(path: &Path) -> Result<File, StoreError> {
     let lock_path = path.with_extension("lock");
     let io = |source| StoreError::Io { path: lock_path.clone(), source };
     let file =
@@ -172,7 +174,7 @@ pub(super) fn create_private(path: &Path) -> Result<(), StoreError> {
     };
     let file = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(path).map_err(io)?;
     let mode = file.metadata().map_err(io)?.permissions().mode() & 0o777;
-    match mode & OTHERS {
+    match mode & OTHERS_BITS {
         0 => Ok(()),
         _ => Err(StoreError::Mode { path: path.to_owned(), mode }),
     }
@@ -183,7 +185,7 @@ fn check_header(path: &Path) -> Result<(), StoreError> {
     let mut header = [0; 19];
     let is_read = File::open(path).and_then(|file| file.read_exact_at(&mut header, 0)).is_ok();
     if is_read && header.starts_with(b"SQLite format 3\0") && header[18] > 2 {
-        return Err(classify(path, corruption("the file header has an invalid write version")));
+        return Err(classify_error(path, corruption_error("the file header has an invalid write version")));
     }
     Ok(())
 }
@@ -191,20 +193,20 @@ fn check_header(path: &Path) -> Result<(), StoreError> {
 /// Opens a new connection to an existing database.
 pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let connection = Connection::open_with_flags(path, flags).map_err(|source| classify(path, source))?;
+    let connection = Connection::open_with_flags(path, flags).map_err(|source| classify_error(path, source))?;
     let configure = || -> rusqlite::Result<()> {
         connection.pragma_update(None, "journal_mode", "WAL")?;
         connection.pragma_update(None, "synchronous", "FULL")?;
         connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
         connection.pragma_update(None, "temp_store", "MEMORY")
     };
-    configure().map_err(|source| classify(path, source))?;
+    configure().map_err(|source| classify_error(path, source))?;
     Ok(connection)
 }
 
 /// Returns the schema version, unless it is newer than this build supports.
 fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
-    let sqlite = |source| classify(path, source);
+    let sqlite = |source| classify_error(path, source);
     let found: u32 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(sqlite)?;
     if found > SCHEMA_VERSION {
         return Err(StoreError::Newer { path: path.to_owned(), found, known: SCHEMA_VERSION });
@@ -212,11 +214,11 @@ fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreE
     Ok(found)
 }
 
-pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreError> {
-    let sqlite = |source| classify(path, source);
+pub(super) fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+    let sqlite = |source| classify_error(path, source);
     if supported_version(path, connection)? < SCHEMA_VERSION {
         if connection.table_exists(None, Table::Cells.name()).map_err(sqlite)? {
-            return Err(sqlite(corruption("the database has tables, but no schema version")));
+            return Err(sqlite(corruption_error("the database has tables, but no schema version")));
         }
         let mut script = String::from("BEGIN;");
         for table in Table::ALL {
@@ -248,16 +250,16 @@ fn load(
         let reading = scope.spawn(move || {
             let mut batch = Vec::with_capacity(LOAD_BATCH_ROWS);
             let mut versions = RowVersions::default();
-            let outcome = each_row(&connection, |row| {
+            let outcome = for_each_row(&connection, |row| {
                 versions.observe(&row);
                 observe(&row);
-                batch.push(DecodedRow::of(row));
+                batch.push(DecodedRow::decode(row));
                 if batch.len() == LOAD_BATCH_ROWS {
                     sender.send(std::mem::replace(&mut batch, Vec::with_capacity(LOAD_BATCH_ROWS))).ok();
                 }
             });
             sender.send(batch).ok();
-            outcome.and_then(|checksums| versions.check().map(|()| (connection, checksums)))
+            outcome.and_then(|checksums| versions.check_uniform().map(|()| (connection, checksums)))
         });
         let recovered = batches.into_iter().flatten().collect();
         let (connection, checksums) = reading.join().expect("reading a row does not panic")?;
@@ -276,7 +278,7 @@ struct RowVersions {
 
 impl RowVersions {
     fn observe(&mut self, row: &Row) {
-        match row.value.as_deref().filter(|_| row.table != Table::Secrets).and_then(row::version) {
+        match row.value.as_deref().filter(|_| row.table != Table::Secrets).and_then(row::row_version) {
             // Pinned peers may have just been copied from the peers file, so they do not show the database's version.
             Some(row::VERSION) => self.has_current |= row.table != Table::Pinned,
             Some(_) => self.has_other = true,
@@ -284,20 +286,20 @@ impl RowVersions {
         }
     }
 
-    fn check(&self) -> rusqlite::Result<()> {
+    fn check_uniform(&self) -> rusqlite::Result<()> {
         if self.has_current && self.has_other {
-            return Err(corruption("the rows have different format versions"));
+            return Err(corruption_error("the rows have different format versions"));
         }
         Ok(())
     }
 }
 
 /// Passes every row that a replica needs for booting to `take`.
-pub(super) fn each_row(connection: &Connection, take: impl FnMut(Row)) -> rusqlite::Result<Checksums> {
-    each_row_of(connection, &Table::ALL, take)
+pub(super) fn for_each_row(connection: &Connection, take: impl FnMut(Row)) -> rusqlite::Result<Checksums> {
+    for_each_table_row(connection, &Table::ALL, take)
 }
 
-pub(super) fn each_row_of(
+pub(super) fn for_each_table_row(
     connection: &Connection,
     tables: &[Table],
     mut take: impl FnMut(Row),
@@ -314,11 +316,11 @@ pub(super) fn each_row_of(
 }
 
 /// The error for damage that SQLite itself does not detect.
-pub(super) fn corruption(problem: &str) -> rusqlite::Error {
+pub(super) fn corruption_error(problem: &str) -> rusqlite::Error {
     rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_CORRUPT), Some(problem.to_owned()))
 }
 
-pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
+pub(super) fn classify_error(path: &Path, source: rusqlite::Error) -> StoreError {
     match source.sqlite_error_code() {
         Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt) => {
             StoreError::Damaged { path: path.to_owned(), source }
@@ -326,7 +328,7 @@ pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
         Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(path.to_owned()),
         // The file is truncated, but the write-ahead log still has its former size.
         _ if source.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHORT_READ) => {
-            StoreError::Damaged { path: path.to_owned(), source: corruption("the file is truncated") }
+            StoreError::Damaged { path: path.to_owned(), source: corruption_error("the file is truncated") }
         }
         _ if trigger(Mutant::RowDamageUnrecognized, contradicts_schema(&source)) => {
             StoreError::Damaged { path: path.to_owned(), source }

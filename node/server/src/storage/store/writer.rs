@@ -14,7 +14,7 @@ use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
-use super::sqlite::{classify, connect, each_row};
+use super::sqlite::{classify_error, connect, for_each_row};
 use super::{audit_index, audit_table, imports, pins};
 
 /// A transaction with this many rows takes no further batches.
@@ -72,7 +72,7 @@ impl Store for StoreWriter {
 
     fn scrub(&self, auditor: StoreVerifier) {
         let (path, reports) = (self.path.clone(), self.reports.clone());
-        let check = move || match check(&path, &auditor) {
+        let check = move || match verify_database(&path, &auditor) {
             Ok(sound) => reports.send(StoreReport::Scrubbed { sound }).unwrap_or_default(),
             Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
         };
@@ -89,7 +89,7 @@ impl Store for StoreWriter {
 }
 
 /// Returns true if the database is intact and its data matches the stored digest.
-fn check(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
+fn verify_database(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
     match verify_contents(path, auditor) {
         Err(StoreError::Damaged { .. }) => Ok(false),
         outcome => outcome,
@@ -97,7 +97,7 @@ fn check(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
 }
 
 fn verify_contents(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
-    let sqlite = |source| classify(path, source);
+    let sqlite = |source| classify_error(path, source);
     let connection = connect(path)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
     if verdict != "ok" {
@@ -107,8 +107,8 @@ fn verify_contents(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreEr
     let snapshot = connection.unchecked_transaction().map_err(sqlite)?;
     let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
     let checksums =
-        each_row(&snapshot, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
-    Ok(is_readable && audit.is_sound() && checksums.verify().is_ok())
+        for_each_row(&snapshot, |row| is_readable = is_readable && audit.check_row(row).is_ok()).map_err(sqlite)?;
+    Ok(is_readable && audit.is_consistent() && checksums.verify().is_ok())
 }
 
 /// Waits for the next command. Meanwhile, it indexes the audit entries that an older build has written.
@@ -167,7 +167,7 @@ fn write(
                     (failed, is_indexing) = (true, false);
                     let reason = problem.to_string();
                     // Reopening would not help, nor find damage in pages that only commits use.
-                    if classify(&database.path, problem).is_corrupt() {
+                    if classify_error(&database.path, problem).is_corrupt() {
                         reports.send(StoreReport::Scrubbed { sound: false }).ok();
                     }
                     reports.send(StoreReport::Failed(reason)).ok();
@@ -209,7 +209,7 @@ impl Database {
     /// The transaction failed.
     pub fn maintain_audit_log(&self, max_rows: i64) -> rusqlite::Result<bool> {
         let transaction = self.connection.unchecked_transaction()?;
-        let has_more = audit_index::maintain(&transaction, max_rows)?;
+        let has_more = audit_index::maintain_index(&transaction, max_rows)?;
         transaction.commit().map(|()| has_more)
     }
 
@@ -218,7 +218,7 @@ impl Database {
     /// # Errors
     /// The database cannot be read, for a reason other than damage.
     pub fn is_intact(&self, auditor: &StoreVerifier) -> Result<bool, StoreError> {
-        check(&self.path, auditor)
+        verify_database(&self.path, auditor)
     }
 
     /// Writes the rows in one transaction.
@@ -232,11 +232,11 @@ impl Database {
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
         for row @ Row { table, key, value } in rows {
             match table {
-                Table::Audit => audit_table::add(&transaction, key, value.as_deref().unwrap_or_default())?,
+                Table::Audit => audit_table::insert_entry(&transaction, key, value.as_deref().unwrap_or_default())?,
                 Table::Imports => import_record = value.as_deref(),
                 Table::Meta if key == META_KEY => meta = value.as_deref(),
                 _ => {
-                    checksums.replace(&transaction, row)?;
+                    checksums.update_for_row(&transaction, row)?;
                     match value {
                         Some(value) => transaction.prepare_cached(upsert_sql(*table))?.execute((key, value))?,
                         None => transaction.prepare_cached(delete_sql(*table))?.execute([key])?,

@@ -8,7 +8,7 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{CheckedNode, reason};
+use super::{CheckedNode, error_reason};
 use symbolon_server::net::client::Client;
 
 /// An app with its id and secret.
@@ -26,14 +26,14 @@ pub(super) struct JsonResponse {
 
 impl JsonResponse {
     /// The response body, if the HTTP status is a success.
-    pub(super) fn success(self) -> Result<Value, String> {
-        if self.status == 200 { Ok(self.body) } else { Err(reason(self.status, &self.body)) }
+    pub(super) fn into_success_body(self) -> Result<Value, String> {
+        if self.status == 200 { Ok(self.body) } else { Err(error_reason(self.status, &self.body)) }
     }
 }
 
 impl CheckApp {
     /// Sends a form with the app's id and secret.
-    pub(super) async fn post(
+    pub(super) async fn post_form(
         &self,
         node: &CheckedNode,
         path: &str,
@@ -53,7 +53,7 @@ impl CheckApp {
 
     /// Introspects a token at a node, and returns whether the token is active.
     pub(super) async fn introspect(&self, node: &CheckedNode, token: &str) -> Result<bool, String> {
-        let body = self.post(node, "/introspect", &[("token", token)]).await?.success()?;
+        let body = self.post_form(node, "/introspect", &[("token", token)]).await?.into_success_body()?;
         body["active"].as_bool().ok_or_else(|| "the introspection response has no `active` field".to_owned())
     }
 

@@ -48,7 +48,7 @@ impl Browser {
 
     /// Opens an address at a node.
     pub(super) async fn open(&mut self, node: &CheckedNode, address: &str) -> Result<BrowserResponse, String> {
-        let request = Request::get(self.path(address)?);
+        let request = Request::get(self.request_path(address)?);
         self.send(node, request.body(Full::default())).await
     }
 
@@ -63,13 +63,13 @@ impl Browser {
         let defaults = defaults.map(|(name, value)| (name.as_str(), value.as_str()));
         let fields: Vec<(&str, &str)> = defaults.chain(typed.iter().copied()).collect();
         let body = serde_urlencoded::to_string(fields).map_err(|e| e.to_string())?;
-        let request = Request::post(self.path(&form.action)?).header(ORIGIN, &node.origin);
+        let request = Request::post(self.request_path(&form.action)?).header(ORIGIN, &node.origin);
         let request = request.header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         self.send(node, request.body(Full::from(body))).await
     }
 
     /// The address of a path below the issuer URL.
-    pub(super) fn address(&self, path: &str) -> String {
+    pub(super) fn absolute_url(&self, path: &str) -> String {
         format!("{}{path}", self.root)
     }
 
@@ -108,7 +108,7 @@ impl Browser {
     }
 
     /// Converts a redirect target into the path to request from a node. A URL of the app is an error.
-    fn path<'a>(&self, address: &'a str) -> Result<&'a str, String> {
+    fn request_path<'a>(&self, address: &'a str) -> Result<&'a str, String> {
         let path = address.strip_prefix(&self.root).filter(|path| path.starts_with('/') && !path.starts_with("//"));
         path.ok_or_else(|| match redirect_error(address) {
             Some(error) => format!("the browser was redirected to the app with an error: {error}"),
@@ -130,13 +130,13 @@ pub(super) fn redirect_error(address: &str) -> Option<String> {
 
 impl BrowserResponse {
     /// The URL that the browser loads next without user action, named by a redirect or by the page.
-    pub(super) fn next(&self) -> Result<String, String> {
+    pub(super) fn redirect_target(&self) -> Result<String, String> {
         let refresh = || self.html.split_once("http-equiv=\"refresh\"")?.1.split_once("url=")?.1.split('"').next();
         let next = self.location.clone().or_else(|| refresh().map(unescape));
         next.ok_or_else(|| self.page_error())
     }
 
-    pub(super) fn form(&self) -> Result<Form, String> {
+    pub(super) fn parse_form(&self) -> Result<Form, String> {
         let form =
             self.html.split_once("<form").and_then(|(_, rest)| rest.split_once("</form>")).map(|(form, _)| form);
         form.and_then(Form::read).ok_or_else(|| self.page_error())

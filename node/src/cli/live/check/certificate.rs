@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use symbolon_api::status::ClusterStatus;
 
-use super::{Check, CheckedNode, readiness};
+use super::{CheckRun, CheckedNode, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::connection;
 use symbolon_server::pki::tls::{
@@ -22,19 +22,19 @@ struct ServedCertificate {
 }
 
 /// Checks that apps accept every node's certificate. Potential problems are reported as notes.
-pub(super) async fn check_all(check: &Check) -> Result<(), Failure> {
+pub(super) async fn check_all(check: &CheckRun) -> Result<(), Failure> {
     let (mut outcome, mut notes, mut first) = (Ok(()), Vec::new(), None);
     let issuer = check.node.get("/api/admin/status").await.ok().and_then(|status: ClusterStatus| status.issuer);
     for node in &check.nodes {
         let seen = async {
-            let mut seen = inspect(check, node, issuer.as_deref()).await?;
+            let mut seen = inspect_certificate(check, node, issuer.as_deref()).await?;
             let expiring = [EXPIRES_SOON, CA_EXPIRING].map(|name| seen.problems.remove(name));
             match seen.problems.is_empty() {
                 true => Ok((seen.report, expiring)),
                 false => Err(seen.problems.into_values().collect::<Vec<_>>().join("; ")),
             }
         };
-        match check.report.step(node, "presents a valid certificate", seen).await {
+        match check.report.run_step(node, "presents a valid certificate", seen).await {
             Ok((report, expiring)) => {
                 notes.extend(expiring.iter().flatten().map(|detail| format!("{}: {detail}", node.name)));
                 let Some(report) = report else { continue };
@@ -49,15 +49,19 @@ pub(super) async fn check_all(check: &Check) -> Result<(), Failure> {
             Err(failure) => outcome = outcome.and(Err(failure)),
         }
     }
-    notes.iter().for_each(|note| check.report.line(&format!("note: {note}")));
+    notes.iter().for_each(|note| check.report.print_line(&format!("note: {note}")));
     check.report.set_field("notes", json!(notes));
     outcome
 }
 
 /// Collects the certificate problems that the node reports, and those visible in the chain that it presents.
-async fn inspect(check: &Check, node: &CheckedNode, issuer: Option<&str>) -> Result<ServedCertificate, String> {
+async fn inspect_certificate(
+    check: &CheckRun,
+    node: &CheckedNode,
+    issuer: Option<&str>,
+) -> Result<ServedCertificate, String> {
     let others = &check.node.peer_client;
-    let alarms = readiness(check, node).await?.alarms.into_iter();
+    let alarms = fetch_readiness(check, node).await?.alarms.into_iter();
     let reported =
         alarms.filter(|alarm| alarm.name.starts_with(ALARM_PREFIX)).map(|alarm| (alarm.name, alarm.detail));
     // A node chooses its certificate by name. A proxy in front of one node may reject the issuer's name.
@@ -65,8 +69,8 @@ async fn inspect(check: &Check, node: &CheckedNode, issuer: Option<&str>) -> Res
         Ok(chain) => chain,
         Err(_) => others.certificates(&node.origin).await?,
     };
-    let report = CertificateReport::of(&chain, &ExpectedCertificate::default());
-    let seen = report.as_ref().map_or_else(Vec::new, |report| report.flaws(connection::now()));
+    let report = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
+    let seen = report.as_ref().map_or_else(Vec::new, |report| report.problems(connection::now()));
     let problems = seen
         .into_iter()
         .map(|(name, detail): CertificateProblem| (name.to_owned(), detail))

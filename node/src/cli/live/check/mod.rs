@@ -57,7 +57,7 @@ pub(in crate::cli) struct NodeSelection {
 }
 
 /// A running check, and the nodes that it tests.
-struct Check {
+struct CheckRun {
     /// The node that creates and removes the check's test objects.
     node: RemoteNode,
     /// The node that creates the test objects, as the report names it.
@@ -78,7 +78,7 @@ struct CheckedNode {
 impl CheckCommand {
     pub(super) async fn run(self, globals: &GlobalArgs) -> Result<(), Failure> {
         let (CheckCommand::Golden { which, .. } | CheckCommand::Loop { which, .. }) = &self;
-        let check = match which.find(globals).await {
+        let check = match which.resolve_nodes(globals).await {
             Ok(check) => check,
             Err(failure @ Failure::Usage(_)) => return Err(failure),
             Err(failure) => return CheckReport::new(globals.json, &[]).finish(Err(failure)),
@@ -95,7 +95,7 @@ impl CheckCommand {
 }
 
 impl NodeSelection {
-    async fn find(&self, globals: &GlobalArgs) -> Result<Check, Failure> {
+    async fn resolve_nodes(&self, globals: &GlobalArgs) -> Result<CheckRun, Failure> {
         let node = globals.any_node()?;
         let known = known_nodes(&node).await?;
         let named = |origin: &str| {
@@ -114,7 +114,7 @@ impl NodeSelection {
         };
         let targets = self.without_skipped(targets)?;
         let report = CheckReport::new(node.json, &targets);
-        Ok(Check { node, home, nodes: targets, report })
+        Ok(CheckRun { node, home, nodes: targets, report })
     }
 
     fn without_skipped(&self, mut targets: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
@@ -144,14 +144,14 @@ async fn known_nodes(node: &RemoteNode) -> Result<Vec<CheckedNode>, Failure> {
 }
 
 /// Fetches the readiness that a node reports about itself.
-async fn readiness(check: &Check, target: &CheckedNode) -> Result<Readiness, String> {
+async fn fetch_readiness(check: &CheckRun, target: &CheckedNode) -> Result<Readiness, String> {
     let endpoint = ("GET", "/readyz");
-    let response = check.node.peer_client.ask(&target.origin, endpoint, None, None).await?;
+    let response = check.node.peer_client.send_request(&target.origin, endpoint, None, None).await?;
     Ok(Reply::new(&target.origin, endpoint, response.body).decode()?)
 }
 
 /// The reason for a refusal, from an error body in either the node's own format or OAuth's.
-fn reason(status: u16, body: &Value) -> String {
+fn error_reason(status: u16, body: &Value) -> String {
     let text = |name: &str| body[name].as_str().map(show::printable);
     let message = text("message").or_else(|| text("error_description")).or_else(|| text("error"));
     format!("{} (status {status})", message.as_deref().unwrap_or("no reason given"))

@@ -12,7 +12,7 @@ use crate::cli::live::show;
 use crate::cli::{Failure, print};
 
 /// The label of a report line that applies to all nodes.
-const EACH: &str = "each";
+const ALL_NODES_LABEL: &str = "each";
 /// Steps whose name in the JSON report differs from their label, as (label, name). Scripts match the names.
 const JSON_NAMES: [(&str, &str); 16] = [
     ("presents a valid certificate", "shows a certificate that apps take"),
@@ -54,7 +54,8 @@ struct PassedStep {
 
 impl CheckReport {
     pub(super) fn new(json: bool, nodes: &[CheckedNode]) -> CheckReport {
-        let width = nodes.iter().map(|node| node.name.chars().count()).max().unwrap_or_default().max(EACH.len());
+        let width =
+            nodes.iter().map(|node| node.name.chars().count()).max().unwrap_or_default().max(ALL_NODES_LABEL.len());
         CheckReport {
             json,
             width,
@@ -66,7 +67,7 @@ impl CheckReport {
     }
 
     /// Runs a step on a node. `label` follows the node's name in the report, as in "is ready".
-    pub(super) async fn step<T>(
+    pub(super) async fn run_step<T>(
         &self,
         node: &CheckedNode,
         label: &str,
@@ -74,18 +75,18 @@ impl CheckReport {
     ) -> Result<T, Failure> {
         let begin = Instant::now();
         let outcome = act.await;
-        self.record(node, label, begin.elapsed(), outcome.as_ref().err().map(String::as_str));
-        outcome.map_err(|problem| failed(node, label, &problem))
+        self.record_step(node, label, begin.elapsed(), outcome.as_ref().err().map(String::as_str));
+        outcome.map_err(|problem| step_failure(node, label, &problem))
     }
 
     /// Reports that a step passed at a node, or failed with `problem`.
-    pub(super) fn record(&self, node: &CheckedNode, label: &str, elapsed: Duration, problem: Option<&str>) {
+    pub(super) fn record_step(&self, node: &CheckedNode, label: &str, elapsed: Duration, problem: Option<&str>) {
         let ms = elapsed.as_millis();
         self.steps
             .borrow_mut()
             .push(json!({ "node": node.name, "step": json_name(label), "ms": ms, "problem": problem }));
         if let Some(problem) = problem {
-            self.line(&self.format_line("FAILED", elapsed, &node.name, &format!("{label}: {problem}")));
+            self.print_line(&self.format_line("FAILED", elapsed, &node.name, &format!("{label}: {problem}")));
             return;
         }
         let is_same = self.pending.borrow().as_ref().is_some_and(|pending| pending.label == label);
@@ -107,18 +108,18 @@ impl CheckReport {
     fn flush(&self) {
         let Some(PassedStep { label, names, longest }) = self.pending.take() else { return };
         let is_each = names.len() > 1 && names.len() == self.node_count;
-        let who = if is_each { EACH.to_owned() } else { names.join(", ") };
-        self.print(&self.format_line("ok", longest, &who, &label));
+        let who = if is_each { ALL_NODES_LABEL.to_owned() } else { names.join(", ") };
+        self.print_unless_json(&self.format_line("ok", longest, &who, &label));
     }
 
     /// Prints a line of text output, after any pending step.
-    pub(super) fn line(&self, text: &str) {
+    pub(super) fn print_line(&self, text: &str) {
         self.flush();
-        self.print(text);
+        self.print_unless_json(text);
     }
 
     /// Prints a line unless the output is JSON. Errors such as a closed pipe are ignored.
-    fn print(&self, text: &str) {
+    fn print_unless_json(&self, text: &str) {
         if !self.json {
             print(&format!("{text}\n")).ok();
         }
@@ -150,6 +151,6 @@ fn json_name(label: &str) -> &str {
 }
 
 /// The error that names the node and the step at which a check failed.
-pub(super) fn failed(node: &CheckedNode, label: &str, problem: &str) -> Failure {
+pub(super) fn step_failure(node: &CheckedNode, label: &str, problem: &str) -> Failure {
     Failure::Failed(format!("the check failed on {} at step \"{label}\": {problem}", node.name))
 }

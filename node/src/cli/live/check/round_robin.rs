@@ -10,9 +10,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::app::CheckApp;
-use super::tally::{Attempt, AttemptError, PassCriteria, RequestOutcome, Tally};
+use super::tally::{Attempt, AttemptError, LoopStatistics, PassCriteria, RequestOutcome};
 use super::test_objects::{CheckAppKind, Interrupts, with_test_objects};
-use super::{Check, CheckedNode};
+use super::{CheckRun, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::time_args;
 
@@ -21,7 +21,7 @@ const MAX_IN_FLIGHT: usize = 256;
 /// The maximum number of attempts that are reported for one token request.
 const MAX_ATTEMPTS: usize = 64;
 /// The pause before the nodes are tried again after all of them failed.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct LoopArgs {
@@ -55,24 +55,24 @@ enum CheckRequest<'a> {
 }
 
 impl LoopArgs {
-    pub(super) async fn run(&self, check: &Check) -> Result<(), Failure> {
+    pub(super) async fn run(&self, check: &CheckRun) -> Result<(), Failure> {
         if self.every >= self.longest_gap {
             return Err(Failure::Usage(
                 "--longest-gap must be longer than --every, the interval between requests".into(),
             ));
         }
         with_test_objects(check, CheckAppKind::Service, async |objects, interrupts| {
-            check.report.line("Requesting tokens. Press Ctrl-C to stop early and print the report.");
-            let (app, nodes) = (objects.app(check), check.nodes.clone());
+            check.report.print_line("Requesting tokens. Press Ctrl-C to stop early and print the report.");
+            let (app, nodes) = (objects.check_app(check), check.nodes.clone());
             let caller = RoundRobinCaller { app, nodes, begin: Instant::now(), timeout: self.longest_gap };
             let tally = self.run_requests(check, Arc::new(caller), interrupts).await;
             let limits = PassCriteria { longest_gap: self.longest_gap, expects_failure: self.expect_failover };
             check.report.set_field("asked", json!(tally.requests));
-            check.report.set_field("missing", json!(tally.missing()));
+            check.report.set_field("missing", json!(tally.missing_ranges()));
             check.report.set_field("longest_gap_ms", json!(tally.longest_gap.as_millis()));
-            check.report.set_field("failures", json!(tally.failures(&check.nodes)));
-            check.report.line(&tally.summary());
-            match tally.problems(&check.nodes, &limits) {
+            check.report.set_field("failures", json!(tally.outages_json(&check.nodes)));
+            check.report.print_line(&tally.summary());
+            match tally.unmet_criteria(&check.nodes, &limits) {
                 problems if problems.is_empty() => Ok(()),
                 problems => Err(Failure::Failed(problems.join("\n"))),
             }
@@ -81,8 +81,13 @@ impl LoopArgs {
     }
 
     /// Keeps requesting tokens until the check's time is up.
-    async fn run_requests(&self, check: &Check, caller: Arc<RoundRobinCaller>, interrupts: &mut Interrupts) -> Tally {
-        let mut tally = Tally::new(check.nodes.len());
+    async fn run_requests(
+        &self,
+        check: &CheckRun,
+        caller: Arc<RoundRobinCaller>,
+        interrupts: &mut Interrupts,
+    ) -> LoopStatistics {
+        let mut tally = LoopStatistics::new(check.nodes.len());
         let mut in_flight = JoinSet::new();
         let mut turns = interval(self.every);
         turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -148,7 +153,7 @@ impl RoundRobinCaller {
                 return answer;
             }
             if (turn + 1 - first).is_multiple_of(count) {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
         None
@@ -157,8 +162,8 @@ impl RoundRobinCaller {
     async fn send(&self, node: &CheckedNode, request: &CheckRequest<'_>) -> Result<String, AttemptError> {
         match request {
             CheckRequest::Token => {
-                let answer = self.app.post(node, "/token", &[("grant_type", "client_credentials")]).await;
-                let answer = answer.and_then(|reply| reply.success()).map_err(AttemptError::Unavailable)?;
+                let answer = self.app.post_form(node, "/token", &[("grant_type", "client_credentials")]).await;
+                let answer = answer.and_then(|reply| reply.into_success_body()).map_err(AttemptError::Unavailable)?;
                 let token = answer["access_token"].as_str().map(str::to_owned);
                 token.ok_or_else(|| AttemptError::Unavailable("the token response has no access_token".to_owned()))
             }

@@ -9,21 +9,21 @@ use data_encoding::BASE32_NOPAD;
 use serde_json::Value;
 use symbolon_api::users::PasswordLink;
 use symbolon_core::login::totp;
-use symbolon_core::oauth::challenge;
+use symbolon_core::oauth::pkce_challenge;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::app::{CheckApp, JsonResponse};
 use super::browser::{Browser, redirect_error};
 use super::jwt::TokenValidator;
-use super::report::failed;
+use super::report::step_failure;
 use super::test_objects::{CheckAppKind, REDIRECT_URI, TestObjects, random_text, with_test_objects};
-use super::{Check, CheckedNode, certificate, readiness};
+use super::{CheckRun, CheckedNode, certificate, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::{connection, time_args};
 
 /// The interval for polling whether a node rejects a revoked token.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct SignInArgs {
@@ -34,7 +34,7 @@ pub(in crate::cli) struct SignInArgs {
 
 /// The state of a running sign-in check.
 struct SignInCheck<'a> {
-    check: &'a Check,
+    check: &'a CheckRun,
     objects: &'a TestObjects,
     app: CheckApp,
     issuer: &'a str,
@@ -51,11 +51,11 @@ struct Tokens {
 }
 
 impl SignInArgs {
-    pub(super) async fn run(&self, check: &Check) -> Result<(), Failure> {
+    pub(super) async fn run(&self, check: &CheckRun) -> Result<(), Failure> {
         let begin = Instant::now();
         let issuer = check_preconditions(check).await?;
         with_test_objects(check, CheckAppKind::Interactive, async |objects, interrupts| {
-            let app = objects.app(check);
+            let app = objects.check_app(check);
             let flow = SignInCheck { check, objects, app, issuer: &issuer, within: self.within, turn: Cell::new(0) };
             tokio::select! {
                 outcome = flow.run() => outcome,
@@ -64,16 +64,16 @@ impl SignInArgs {
         })
         .await?;
         let names: Vec<&str> = check.nodes.iter().map(|node| node.name.as_str()).collect();
-        check.report.line(&format!("Passed in {} ms: {}", begin.elapsed().as_millis(), names.join(", ")));
+        check.report.print_line(&format!("Passed in {} ms: {}", begin.elapsed().as_millis(), names.join(", ")));
         Ok(())
     }
 }
 
 /// Checks that every node is ready and that all have the same issuer. Returns that issuer.
-async fn check_preconditions(check: &Check) -> Result<String, Failure> {
+async fn check_preconditions(check: &CheckRun) -> Result<String, Failure> {
     let mut outcome = Ok(());
     for node in &check.nodes {
-        outcome = outcome.and(check.report.step(node, "is ready", is_ready(check, node)).await);
+        outcome = outcome.and(check.report.run_step(node, "is ready", is_ready(check, node)).await);
     }
     outcome?;
     certificate::check_all(check).await?;
@@ -81,8 +81,12 @@ async fn check_preconditions(check: &Check) -> Result<String, Failure> {
     for node in &check.nodes {
         let same = async {
             let path = "/.well-known/openid-configuration";
-            let reported =
-                check.node.peer_client.ask(&node.origin, ("GET", path), None, None).await?.success(&node.origin)?;
+            let reported = check
+                .node
+                .peer_client
+                .send_request(&node.origin, ("GET", path), None, None)
+                .await?
+                .require_success(&node.origin)?;
             let reported = reported.body["issuer"].as_str().ok_or("the discovery document has no issuer")?.to_owned();
             match &issuer {
                 Some(known) if *known != reported => {
@@ -91,13 +95,13 @@ async fn check_preconditions(check: &Check) -> Result<String, Failure> {
                 _ => Ok(reported),
             }
         };
-        issuer = Some(check.report.step(node, "reports the cluster's issuer URL", same).await?);
+        issuer = Some(check.report.run_step(node, "reports the cluster's issuer URL", same).await?);
     }
     Ok(issuer.expect("there is a node"))
 }
 
-async fn is_ready(check: &Check, node: &CheckedNode) -> Result<(), String> {
-    let readiness = readiness(check, node).await?;
+async fn is_ready(check: &CheckRun, node: &CheckedNode) -> Result<(), String> {
+    let readiness = fetch_readiness(check, node).await?;
     let reasons: Vec<&str> = readiness.reasons.iter().map(|reason| reason.name.as_str()).collect();
     match readiness.alarms.into_iter().find(|alarm| alarm.name == "kerberos_keytab") {
         _ if !readiness.ready => Err(format!("not ready: {}", reasons.join(", "))),
@@ -117,24 +121,24 @@ impl SignInCheck<'_> {
     }
 
     /// Runs a step of the check at the next node in round-robin order.
-    async fn step<T>(
+    async fn run_step<T>(
         &self,
         what: &str,
         act: impl AsyncFnOnce(&CheckedNode) -> Result<T, String>,
     ) -> Result<T, Failure> {
         let node = &self.check.nodes[self.turn.get() % self.check.nodes.len()];
         self.turn.set(self.turn.get() + 1);
-        self.check.report.step(node, what, act(node)).await
+        self.check.report.run_step(node, what, act(node)).await
     }
 
     /// Runs a step of the check at every node.
-    async fn everywhere<T>(
+    async fn run_on_all_nodes<T>(
         &self,
         what: &str,
         act: impl AsyncFn(&CheckedNode) -> Result<T, String>,
     ) -> Result<(), Failure> {
         for node in &self.check.nodes {
-            self.check.report.step(node, what, act(node)).await?;
+            self.check.report.run_step(node, what, act(node)).await?;
         }
         Ok(())
     }
@@ -149,7 +153,7 @@ impl SignInCheck<'_> {
             ("scope", &scope),
             ("state", &state),
             ("nonce", &nonce),
-            ("code_challenge", &challenge(&verifier)),
+            ("code_challenge", &pkce_challenge(&verifier)),
             ("code_challenge_method", "S256"),
         ];
         let request = serde_urlencoded::to_string(request).expect("pairs of text make a query");
@@ -157,52 +161,63 @@ impl SignInCheck<'_> {
 
         let address = format!("/authorize?{request}");
         let next = self
-            .step("accepts the authorization request", async |at| browser.open(at, &address).await?.next())
-            .await?;
-        let form = self.step("shows the sign-in page", async |at| browser.open(at, &next).await?.form()).await?;
-        let next = self.step("signs the user in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
-        let next = match browser.is_signed_in() {
-            true => next,
-            false => self.step("sets up a second factor", async |at| self.enroll(browser, at, &next).await).await?,
-        };
-        let code = self
-            .step("issues an authorization code", async |at| {
-                extract_code(&browser.open(at, &next).await?.next()?, &state)
+            .run_step("accepts the authorization request", async |at| {
+                browser.open(at, &address).await?.redirect_target()
             })
             .await?;
-        let tokens =
-            self.step("exchanges the code for tokens", async |at| self.redeem(at, &code, &verifier).await).await?;
+        let form =
+            self.run_step("shows the sign-in page", async |at| browser.open(at, &next).await?.parse_form()).await?;
+        let next = self
+            .run_step("signs the user in", async |at| browser.submit(at, &form, &login).await?.redirect_target())
+            .await?;
+        let next = match browser.is_signed_in() {
+            true => next,
+            false => {
+                self.run_step("sets up a second factor", async |at| self.enroll_totp(browser, at, &next).await)
+                    .await?
+            }
+        };
+        let code = self
+            .run_step("issues an authorization code", async |at| {
+                extract_code(&browser.open(at, &next).await?.redirect_target()?, &state)
+            })
+            .await?;
+        let tokens = self
+            .run_step("exchanges the code for tokens", async |at| self.redeem_code(at, &code, &verifier).await)
+            .await?;
         let subject = self.verify(&tokens, &nonce).await?;
-        self.step("returns the user's claims", async |at| self.check_userinfo(at, &tokens, &subject).await).await?;
+        self.run_step("returns the user's claims", async |at| self.check_userinfo(at, &tokens, &subject).await)
+            .await?;
         Ok(tokens)
     }
 
     /// Sets up the TOTP secret that a policy requires, and returns the address at which the sign-in continues. The
     /// enrollment link makes this independent of the grace period.
-    async fn enroll(&self, browser: &mut Browser, at: &CheckedNode, next: &str) -> Result<String, String> {
+    async fn enroll_totp(&self, browser: &mut Browser, at: &CheckedNode, next: &str) -> Result<String, String> {
         let path = format!("/api/admin/users/{}/enrollment-link", self.objects.name);
         let reply =
-            self.check.node.ask(("POST", &path), None).await.map_err(|failure| failure.message().to_owned())?;
+            self.check.node.call(("POST", &path), None).await.map_err(|failure| failure.message().to_owned())?;
         let link = reply.decode::<PasswordLink>()?.link.ok_or("the response has no enrollment link")?;
-        let link = browser.address(&format!("/ui/enroll/{}", link.rsplit('/').next().unwrap_or_default()));
+        let link = browser.absolute_url(&format!("/ui/enroll/{}", link.rsplit('/').next().unwrap_or_default()));
         browser.open(at, &link).await?;
-        let next = browser.open(at, next).await?.next()?;
-        let form = browser.open(at, &next).await?.form()?;
+        let next = browser.open(at, next).await?.redirect_target()?;
+        let form = browser.open(at, &next).await?.parse_form()?;
         let page = browser.submit(at, &form, &[]).await?;
         let secret = page.text_between("<code>", "</code>")?.replace(' ', "");
         let secret = BASE32_NOPAD.decode(secret.as_bytes()).map_err(|_| "the TOTP secret is not valid base32")?;
-        let done = browser.submit(at, &page.form()?, &[("code", &totp::code(&secret, connection::now()))]).await?;
+        let done =
+            browser.submit(at, &page.parse_form()?, &[("code", &totp::code(&secret, connection::now()))]).await?;
         done.text_between("<a class=\"btn go\" href=\"", "\"")
     }
 
-    async fn redeem(&self, node: &CheckedNode, code: &str, verifier: &str) -> Result<Tokens, String> {
+    async fn redeem_code(&self, node: &CheckedNode, code: &str, verifier: &str) -> Result<Tokens, String> {
         let form = [
             ("grant_type", "authorization_code"),
             ("code", code),
             ("redirect_uri", REDIRECT_URI),
             ("code_verifier", verifier),
         ];
-        let answer = self.app.post(node, "/token", &form).await?.success()?;
+        let answer = self.app.post_form(node, "/token", &form).await?.into_success_body()?;
         let scope = answer["scope"].as_str().unwrap_or_default();
         if !scope.split(' ').any(|name| name == self.objects.name) {
             return Err(format!("the token's scope {scope:?} does not include {}", self.objects.name));
@@ -216,9 +231,13 @@ impl SignInCheck<'_> {
     /// Validates the ID token and the access token with the keys of every node. Returns the subject.
     async fn verify(&self, tokens: &Tokens, nonce: &str) -> Result<String, Failure> {
         let subject = Cell::new(String::new());
-        self.everywhere("publishes the ID token's signing key", async |node| {
+        self.run_on_all_nodes("publishes the ID token's signing key", async |node| {
             let client = &self.check.node.peer_client;
-            let keys = client.ask(&node.origin, ("GET", "/jwks"), None, None).await?.success(&node.origin)?.body;
+            let keys = client
+                .send_request(&node.origin, ("GET", "/jwks"), None, None)
+                .await?
+                .require_success(&node.origin)?
+                .body;
             let validator = TokenValidator { keys: &keys, issuer: self.issuer, client: &self.app.id };
             subject.set(validator.validate_id_token(&tokens.id, nonce)?);
             validator.validate_access_token(&tokens.access)?;
@@ -229,7 +248,7 @@ impl SignInCheck<'_> {
     }
 
     async fn check_userinfo(&self, node: &CheckedNode, tokens: &Tokens, subject: &str) -> Result<(), String> {
-        let reported = self.app.get(node, "/userinfo", &tokens.access).await?.success()?;
+        let reported = self.app.get(node, "/userinfo", &tokens.access).await?.into_success_body()?;
         match (&reported["sub"], &reported["preferred_username"]) {
             (Value::String(sub), Value::String(name)) if sub == subject && *name == self.objects.name => Ok(()),
             (sub, name) => Err(format!("the UserInfo response is for the wrong user: {name}, subject {sub}")),
@@ -237,7 +256,7 @@ impl SignInCheck<'_> {
     }
 
     async fn use_tokens(&self, tokens: &Tokens) -> Result<(), Failure> {
-        self.everywhere("reports the token as active", async |node| {
+        self.run_on_all_nodes("reports the token as active", async |node| {
             match self.app.introspect(node, &tokens.access).await? {
                 true => Ok(()),
                 false => Err("the token is inactive".to_owned()),
@@ -248,8 +267,8 @@ impl SignInCheck<'_> {
 
     /// Gets another access token.
     async fn refresh(&self, tokens: &Tokens) -> Result<String, Failure> {
-        self.step("refreshes the token", async |node| {
-            let answer = self.request_refresh(node, tokens).await?.success()?;
+        self.run_step("refreshes the token", async |node| {
+            let answer = self.request_refresh(node, tokens).await?.into_success_body()?;
             answer["access_token"]
                 .as_str()
                 .map(str::to_owned)
@@ -260,12 +279,12 @@ impl SignInCheck<'_> {
 
     async fn request_refresh(&self, node: &CheckedNode, tokens: &Tokens) -> Result<JsonResponse, String> {
         let form = [("grant_type", "refresh_token"), ("refresh_token", &tokens.refresh)];
-        self.app.post(node, "/token", &form).await
+        self.app.post_form(node, "/token", &form).await
     }
 
     async fn revoke(&self, access: &str) -> Result<(), Failure> {
-        self.step("revokes the token", async |node| {
-            self.app.post(node, "/revoke", &[("token", access)]).await?.success().map(drop)
+        self.run_step("revokes the token", async |node| {
+            self.app.post_form(node, "/revoke", &[("token", access)]).await?.into_success_body().map(drop)
         })
         .await?;
         self.await_rejection("rejects the revoked token", async |node| Ok(!self.app.introspect(node, access).await?))
@@ -273,9 +292,10 @@ impl SignInCheck<'_> {
     }
 
     async fn sign_out(&self, browser: &mut Browser, tokens: &Tokens) -> Result<(), Failure> {
-        let form =
-            self.step("shows the sign-out page", async |at| browser.open(at, "/ui/sign-out").await?.form()).await?;
-        self.step("signs the user out", async |at| {
+        let form = self
+            .run_step("shows the sign-out page", async |at| browser.open(at, "/ui/sign-out").await?.parse_form())
+            .await?;
+        self.run_step("signs the user out", async |at| {
             browser.submit(at, &form, &[]).await?;
             if browser.is_signed_in() { Err("the session cookie was not cleared".to_owned()) } else { Ok(()) }
         })
@@ -284,7 +304,7 @@ impl SignInCheck<'_> {
             let reply = self.request_refresh(node, tokens).await?;
             match reply.body["error"] == "invalid_grant" {
                 true => Ok(true),
-                false => reply.success().map(|_| false),
+                false => reply.into_success_body().map(|_| false),
             }
         })
         .await
@@ -311,14 +331,15 @@ impl SignInCheck<'_> {
                 match problem {
                     Some(_) if begin.elapsed() < self.within => remaining.push(node),
                     _ => {
-                        self.check.report.record(node, what, begin.elapsed(), problem.as_deref());
-                        outcome = outcome.and(problem.map_or(Ok(()), |problem| Err(failed(node, what, &problem))));
+                        self.check.report.record_step(node, what, begin.elapsed(), problem.as_deref());
+                        outcome =
+                            outcome.and(problem.map_or(Ok(()), |problem| Err(step_failure(node, what, &problem))));
                     }
                 }
             }
             pending = remaining;
             if !pending.is_empty() {
-                tokio::time::sleep(POLL).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         outcome

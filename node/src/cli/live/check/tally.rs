@@ -1,11 +1,11 @@
-//! Tallies the numbered requests of `symbolon check loop`: which got no answer, for how long no node answered, and
-//! which node failed when.
+//! Collects the statistics of `symbolon check loop`: which requests got no response, how long the whole cluster was
+//! unavailable, and when each node failed.
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Check, CheckedNode};
+use super::{CheckRun, CheckedNode};
 
 /// The maximum number of unanswered requests and node failures that are listed. Further ones are only counted.
 const MAX_LISTED: usize = 1000;
@@ -42,7 +42,7 @@ pub(super) struct PassCriteria {
 }
 
 /// The accumulated results of all requests.
-pub(super) struct Tally {
+pub(super) struct LoopStatistics {
     pub(super) requests: u64,
     pub(super) longest_gap: Duration,
     missing: Vec<u64>,
@@ -71,11 +71,11 @@ struct NodeOutage {
     reason: String,
 }
 
-impl Tally {
-    pub(super) fn new(targets: usize) -> Tally {
+impl LoopStatistics {
+    pub(super) fn new(targets: usize) -> LoopStatistics {
         let nodes = (0..targets).map(|_| NodeHealth::default()).collect();
         let zero = Duration::ZERO;
-        Tally {
+        LoopStatistics {
             requests: 0,
             longest_gap: zero,
             missing: Vec::new(),
@@ -87,7 +87,7 @@ impl Tally {
     }
 
     /// Records the outcome of one numbered request.
-    pub(super) fn record(&mut self, result: &RequestOutcome, check: &Check) {
+    pub(super) fn record(&mut self, result: &RequestOutcome, check: &CheckRun) {
         self.longest_gap = self.longest_gap.max(result.at.saturating_sub(self.last_answer));
         if result.is_answered {
             self.last_answer = self.last_answer.max(result.at);
@@ -98,10 +98,10 @@ impl Tally {
             }
         }
         for attempt in &result.attempts {
-            if let Some(change) = self.nodes[attempt.node].record(attempt, &mut self.past_outages) {
-                check.report.line(&format!(
+            if let Some(change) = self.nodes[attempt.node].record_attempt(attempt, &mut self.past_outages) {
+                check.report.print_line(&format!(
                     "{}  {} {change}",
-                    seconds(attempt.began),
+                    format_seconds(attempt.began),
                     check.nodes[attempt.node].name
                 ));
             }
@@ -109,7 +109,7 @@ impl Tally {
     }
 
     /// The numbers of the unanswered requests, in order. Consecutive numbers form a range such as `7-9`.
-    pub(super) fn missing(&self) -> Vec<String> {
+    pub(super) fn missing_ranges(&self) -> Vec<String> {
         let mut numbers = self.missing.clone();
         numbers.sort_unstable();
         let ranges = numbers.chunk_by(|one, next| one + 1 == *next);
@@ -122,7 +122,7 @@ impl Tally {
     }
 
     /// The outages of each node, for the JSON report.
-    pub(super) fn failures(&self, targets: &[CheckedNode]) -> Vec<Value> {
+    pub(super) fn outages_json(&self, targets: &[CheckedNode]) -> Vec<Value> {
         let outages = self.past_outages.iter().chain(self.nodes.iter().filter_map(|node| node.outage.as_ref()));
         let result = outages.map(|outage| {
             let ms = |time: Duration| time.as_millis();
@@ -137,13 +137,13 @@ impl Tally {
         let (requests, longest) = (self.requests, self.longest_gap.as_millis());
         let missing = match self.missing_count {
             0 => "none failed".to_owned(),
-            some => format!("{some} failed ({})", self.missing().join(", ")),
+            some => format!("{some} failed ({})", self.missing_ranges().join(", ")),
         };
         format!("{requests} token requests, {missing}; the longest time without a response was {longest} ms.")
     }
 
     /// Describes each criterion that was not met.
-    pub(super) fn problems(&self, targets: &[CheckedNode], criteria: &PassCriteria) -> Vec<String> {
+    pub(super) fn unmet_criteria(&self, targets: &[CheckedNode], criteria: &PassCriteria) -> Vec<String> {
         let mut problems = Vec::new();
         if self.missing_count > 0 {
             problems.push(format!("{} of {} token requests failed", self.missing_count, self.requests));
@@ -175,7 +175,7 @@ impl Tally {
 
 impl NodeHealth {
     /// Records one attempt at a node. Returns a message if the node's health changed.
-    fn record(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
+    fn record_attempt(&mut self, attempt: &Attempt, past: &mut Vec<NodeOutage>) -> Option<String> {
         let Attempt { node: place, began, ended, problem } = attempt;
         let reason = match problem {
             Some(AttemptError::Unavailable(reason)) => reason,
@@ -211,6 +211,6 @@ impl NodeHealth {
     }
 }
 
-fn seconds(time: Duration) -> String {
+fn format_seconds(time: Duration) -> String {
     format!("{:>8.3} s", time.as_secs_f64())
 }

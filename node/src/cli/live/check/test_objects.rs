@@ -1,4 +1,5 @@
-//! The test objects of a check: a scope, a client and a user with a name that nothing else has. They are removed however the check ends.
+//! Creates the temporary scope, client and user that `symbolon check` signs in with. They have a unique name, and are
+//! removed even if the check fails or is interrupted.
 
 use std::time::Duration;
 
@@ -11,9 +12,9 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::app::CheckApp;
-use super::{Check, CheckedNode};
+use super::{CheckRun, CheckedNode};
 use crate::cli::Failure;
-use crate::cli::live::connection::segment;
+use crate::cli::live::connection::path_segment;
 use crate::cli::live::{fetch_all, password};
 use crate::cli::reply::Reply;
 use symbolon_server::crypto::provider as crypto;
@@ -60,7 +61,7 @@ pub(super) struct Interrupts {
 
 /// Makes the test objects, runs `act` with them, and removes them, also after a failure or a signal.
 pub(super) async fn with_test_objects(
-    check: &Check,
+    check: &CheckRun,
     kind: CheckAppKind,
     act: impl AsyncFnOnce(&TestObjects, &mut Interrupts) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
@@ -68,7 +69,7 @@ pub(super) async fn with_test_objects(
         .map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
     let mut objects = TestObjects::new(kind);
     // A signal has to wait until all objects are made: an object can only be removed if it is known.
-    let created = check.report.step(&check.home, kind.setup_label(), objects.create(check)).await;
+    let created = check.report.run_step(&check.home, kind.setup_label(), objects.create(check)).await;
     let outcome = match created {
         Ok(()) => act(&objects, &mut interrupts).await,
         Err(failure) => Err(failure),
@@ -76,11 +77,11 @@ pub(super) async fn with_test_objects(
     let begin = Instant::now();
     let left = objects.remove(check, &mut interrupts).await;
     if left.is_empty() {
-        check.report.record(&check.home, "deletes the test objects", begin.elapsed(), None);
+        check.report.record_step(&check.home, "deletes the test objects", begin.elapsed(), None);
         return outcome;
     }
     let problem = format!("some test objects could not be deleted; delete them with: {}", left.join("; "));
-    check.report.record(&check.home, "deletes the test objects", begin.elapsed(), Some(&problem));
+    check.report.record_step(&check.home, "deletes the test objects", begin.elapsed(), Some(&problem));
     let first = outcome.err().map(|failure| failure.message().to_owned() + "\n").unwrap_or_default();
     Err(Failure::Failed(first + &problem))
 }
@@ -102,7 +103,7 @@ impl TestObjects {
         TestObjects { kind, name: format!("check-{name}"), password, client_secret, requested: Vec::new() }
     }
 
-    pub(super) fn app(&self, check: &Check) -> CheckApp {
+    pub(super) fn check_app(&self, check: &CheckRun) -> CheckApp {
         let id = self.requested.iter().find(|object| object.noun == "client").and_then(|object| object.id.clone());
         CheckApp {
             client: check.node.peer_client.clone(),
@@ -111,14 +112,14 @@ impl TestObjects {
         }
     }
 
-    async fn create(&mut self, check: &Check) -> Result<(), String> {
+    async fn create(&mut self, check: &CheckRun) -> Result<(), String> {
         let name = self.name.clone();
-        self.track("scope", Some(name.clone()));
+        self.track_for_cleanup("scope", Some(name.clone()));
         let scope = json!({ "description": "Temporary scope created by `symbolon check`." });
-        change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
+        send_change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
         let mut client = json!({ "client_name": name, "scope": name });
         if self.kind == CheckAppKind::Interactive {
-            self.track("user", Some(name.clone()));
+            self.track_for_cleanup("user", Some(name.clone()));
             let profile = Map::from_iter([("name".to_owned(), json!("Test user of `symbolon check`"))]);
             let user = UserBody {
                 username: Some(name.clone()),
@@ -126,14 +127,14 @@ impl TestObjects {
                 profile,
                 ..UserBody::default()
             };
-            change(check, ("POST", "/api/admin/users"), &json!(user)).await?;
+            send_change(check, ("POST", "/api/admin/users"), &json!(user)).await?;
             client["redirect_uris"] = json!([REDIRECT_URI]);
         }
-        self.track("client", None);
+        self.track_for_cleanup("client", None);
         let others: Vec<&CheckedNode> =
             check.nodes.iter().filter(|target| target.id.is_some() && target.origin != check.node.origin).collect();
         let path = format!("/api/admin/clients?wait={}&timeout_ms={}", others.len(), REPLICATION_TIMEOUT.as_millis());
-        let created = change(check, ("POST", &path), &client).await?;
+        let created = send_change(check, ("POST", &path), &client).await?;
         let ClientSecret { client_id, client_secret } = created.decode()?;
         self.requested.last_mut().expect("the client was begun").id = Some(client_id);
         self.client_secret = client_secret.ok_or("the response has no client_secret")?;
@@ -152,12 +153,12 @@ impl TestObjects {
         ))
     }
 
-    fn track(&mut self, noun: &'static str, id: Option<String>) {
+    fn track_for_cleanup(&mut self, noun: &'static str, id: Option<String>) {
         self.requested.push(TestObject { noun, id });
     }
 
     /// Removes all test objects. Returns the commands with which to remove any that remain.
-    async fn remove(&mut self, check: &Check, interrupts: &mut Interrupts) -> Vec<String> {
+    async fn remove(&mut self, check: &CheckRun, interrupts: &mut Interrupts) -> Vec<String> {
         let removal = async {
             while let Some(object) = self.requested.last_mut() {
                 match object.remove(check, &self.name).await {
@@ -171,13 +172,13 @@ impl TestObjects {
             () = tokio::time::sleep(CLEANUP_TIMEOUT) => {}
             () = interrupts.second_signal() => {}
         }
-        self.requested.iter().map(|object| object.command(&self.name)).collect()
+        self.requested.iter().map(|object| object.delete_command(&self.name)).collect()
     }
 }
 
 impl TestObject {
     /// Deletes the test object, and returns whether it is gone.
-    async fn remove(&mut self, check: &Check, name: &str) -> bool {
+    async fn remove(&mut self, check: &CheckRun, name: &str) -> bool {
         if self.id.is_none() {
             match find_client(check, name).await {
                 Ok(None) => return true,
@@ -185,7 +186,7 @@ impl TestObject {
                 Err(_) => return false,
             }
         }
-        let id = segment(self.id.as_deref().unwrap_or_default());
+        let id = path_segment(self.id.as_deref().unwrap_or_default());
         let path = format!("/api/admin/{}s/{id}?wait=all&timeout_ms=500", self.noun);
         let node = &check.node;
         let elsewhere =
@@ -201,7 +202,7 @@ impl TestObject {
         false
     }
 
-    fn command(&self, name: &str) -> String {
+    fn delete_command(&self, name: &str) -> String {
         match &self.id {
             Some(id) => format!("symbolon {} delete {id}", self.noun),
             None => format!("symbolon client delete ID, with the ID that `symbolon client list` shows for {name}"),
@@ -236,13 +237,13 @@ impl Interrupts {
 }
 
 /// Finds a client by its name, if the answer with its id was lost.
-async fn find_client(check: &Check, name: &str) -> Result<Option<String>, Failure> {
+async fn find_client(check: &CheckRun, name: &str) -> Result<Option<String>, Failure> {
     let clients = fetch_all::<ClientResponse>(&check.node, "clients").await?;
     Ok(clients.into_iter().find(|(client, _)| client.client_name == name).map(|(client, _)| client.client_id))
 }
 
-async fn change(check: &Check, endpoint: (&str, &str), body: &Value) -> Result<Reply, String> {
-    check.node.ask(endpoint, Some(body)).await.map_err(|failure| failure.message().to_owned())
+async fn send_change(check: &CheckRun, endpoint: (&str, &str), body: &Value) -> Result<Reply, String> {
+    check.node.call(endpoint, Some(body)).await.map_err(|failure| failure.message().to_owned())
 }
 
 /// 256 random bits.

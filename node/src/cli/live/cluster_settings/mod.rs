@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use symbolon_api::error::ErrorBody;
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTestBody, SettingsTestResult};
 
-pub(super) use self::output::presets;
-use self::values::{Changes, Keys};
-use super::connection::{RemoteNode, segment};
+pub(super) use self::output::print_presets;
+use self::values::{SectionChanges, SectionKeys};
+use super::connection::{RemoteNode, path_segment};
 use super::edit::{self, ReadMode};
-use super::{UNCHANGED, WaitArgs, change_or, show, submit};
+use super::{UNCHANGED, WaitArgs, apply_change_or, show, submit_change};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
@@ -31,12 +31,12 @@ pub(in crate::cli) enum SettingsCommand {
         section: String,
     },
     /// Change keys of a section, or add a provider.
-    #[command(after_long_help = values::help())]
+    #[command(after_long_help = values::keys_help())]
     Set {
         #[arg(help = SECTION_HELP)]
         section: String,
         #[command(flatten)]
-        changes: Changes,
+        changes: SectionChanges,
         #[command(flatten)]
         options: SaveArgs,
     },
@@ -60,12 +60,12 @@ pub(in crate::cli) enum SettingsCommand {
     /// Test a section on every node, with or without changes. Nothing is saved.
     ///
     /// Exits with code 1 unless the test passes on every node.
-    #[command(after_long_help = values::help())]
+    #[command(after_long_help = values::keys_help())]
     Test {
         #[arg(help = SECTION_HELP)]
         section: String,
         #[command(flatten)]
-        changes: Changes,
+        changes: SectionChanges,
         /// For mail: send a test email to this address.
         #[arg(long, value_name = "ADDRESS")]
         to: Option<String>,
@@ -97,9 +97,9 @@ pub(in crate::cli) struct SaveArgs {
 impl SettingsCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
-            SettingsCommand::List => output::list(node, &node.ask(("GET", PATH), None).await?),
+            SettingsCommand::List => output::list(node, &node.call(("GET", PATH), None).await?),
             SettingsCommand::Show { section } => {
-                output::section(node, &node.ask(("GET", &path_of(&section)), None).await?).await
+                output::print_section(node, &node.call(("GET", &section_path(&section)), None).await?).await
             }
             SettingsCommand::Set { section, changes, options } => {
                 if changes.is_empty() {
@@ -110,48 +110,48 @@ impl SettingsCommand {
                 let mut inputs = BTreeMap::new();
                 let values = |stored: &Value| {
                     changes.check_not_suspended(stored)?;
-                    changes.values(&section, &stored["values"], &mut inputs)
+                    changes.resolve_values(&section, &stored["values"], &mut inputs)
                 };
-                save(node, &section, changes.reads(), values, &options).await?;
-                output::next_steps(node, &section, changes.preset()?).await
+                save(node, &section, changes.read_mode(), values, &options).await?;
+                output::next_steps(node, &section, changes.find_preset()?).await
             }
             SettingsCommand::Unset { section, keys, options } => {
-                let values = Keys::of(&section)?.defaults(&keys)?;
+                let values = SectionKeys::for_section(&section)?.default_values(&keys)?;
                 save(node, &section, ReadMode::Nothing, |_| Ok(values.clone()), &options).await
             }
             SettingsCommand::Remove { section, wait } => {
                 let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
-                change_or(node, ("DELETE", &path_of(&section)), &wait, &done, &unchanged).await
+                apply_change_or(node, ("DELETE", &section_path(&section)), &wait, &done, &unchanged).await
             }
             SettingsCommand::Test { section, changes, to, user } => {
-                let stored = if changes.reads() == ReadMode::Nothing {
+                let stored = if changes.read_mode() == ReadMode::Nothing {
                     Value::Null
                 } else {
                     stored_values(node, &section).await?
                 };
-                let values = changes.values(&section, &stored, &mut BTreeMap::new())?;
-                test(node, &section, &SettingsTestBody { values, to, user }).await
+                let values = changes.resolve_values(&section, &stored, &mut BTreeMap::new())?;
+                test_section(node, &section, &SettingsTestBody { values, to, user }).await
             }
-            SettingsCommand::Adopt { sections, options } => adopt(node, sections, &options).await,
-            SettingsCommand::Presets => presets(node.json),
+            SettingsCommand::Adopt { sections, options } => adopt_sections(node, sections, &options).await,
+            SettingsCommand::Presets => print_presets(node.json),
         }
     }
 }
 
-fn path_of(section: &str) -> String {
-    format!("{PATH}/{}", segment(section))
+fn section_path(section: &str) -> String {
+    format!("{PATH}/{}", path_segment(section))
 }
 
 /// The values of a section on this node; null for a provider that does not exist yet.
 async fn stored_values(node: &RemoteNode, section: &str) -> Result<Value, Failure> {
-    let answer = node.response(("GET", &path_of(section)), None).await?;
+    let answer = node.raw_response(("GET", &section_path(section)), None).await?;
     if answer.status == 404 {
         return Ok(Value::Null);
     }
     if let Ok(ErrorBody { message, .. }) = serde_json::from_value(answer.body.clone()) {
         return Err(Failure::Failed(message));
     }
-    Ok(answer.success(&node.origin).map_err(Failure::Failed)?.body["values"].take())
+    Ok(answer.require_success(&node.origin).map_err(Failure::Failed)?.body["values"].take())
 }
 
 async fn save(
@@ -163,9 +163,9 @@ async fn save(
 ) -> Result<(), Failure> {
     let same_users = options.same_users;
     let derive = async |stored: &Value| values(stored).map(|values| json!(SettingsBody { values, same_users }));
-    let applied = edit::update(node, ("PATCH", &path_of(section)), reads, &options.wait, derive).await;
+    let applied = edit::update(node, ("PATCH", &section_path(section)), reads, &options.wait, derive).await;
     let reply = applied.map_err(with_flag_name)?.report(node, &format!("saved {section}"), UNCHANGED).await?;
-    output::warn(&reply.decode()?);
+    output::print_warnings(&reply.decode()?);
     Ok(())
 }
 
@@ -179,8 +179,8 @@ fn with_flag_name(failure: Failure) -> Failure {
     }
 }
 
-async fn test(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
-    let reply = node.ask(("POST", &format!("{}/test", path_of(section))), Some(&json!(body))).await?;
+async fn test_section(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
+    let reply = node.call(("POST", &format!("{}/test", section_path(section))), Some(&json!(body))).await?;
     let result: SettingsTestResult = reply.decode()?;
     if node.json { show::json(&reply.json) } else { output::test_result(&result) }?;
     let (failed, all) = (result.nodes.iter().filter(|node| node.status != "passed").count(), result.nodes.len());
@@ -190,9 +190,9 @@ async fn test(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Resu
     }
 }
 
-async fn adopt(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> Result<(), Failure> {
+async fn adopt_sections(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> Result<(), Failure> {
     let body = json!(AdoptBody { sections, same_users: options.same_users });
-    let applied = submit(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
+    let applied = submit_change(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
     let applied = applied.map_err(with_flag_name)?;
     let SettingsList { sections, .. } = applied.reply.decode()?;
     let names = sections.iter().map(|section| show::printable(&section.section)).collect::<Vec<_>>().join(", ");

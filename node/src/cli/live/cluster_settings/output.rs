@@ -1,4 +1,4 @@
-//! What `symbolon settings` prints.
+//! Prints the output of `symbolon settings`: sections, warnings, test results and presets.
 
 use serde_json::{Map, Value, json};
 use symbolon_api::presets::{PRESETS, Preset};
@@ -19,11 +19,11 @@ pub(super) fn list(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
         json!({ "section": section.section, "source": section.source, "keys": keys })
     };
     show::table(&[field("section"), field("source"), field("keys")], &sections.iter().map(row).collect::<Vec<_>>())?;
-    sections.iter().for_each(warn);
+    sections.iter().for_each(print_warnings);
     Ok(())
 }
 
-pub(super) async fn section(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
+pub(super) async fn print_section(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
     let section: SettingsSection = reply.decode()?;
     if node.json {
         return show::json(&reply.json);
@@ -41,12 +41,12 @@ pub(super) async fn section(node: &RemoteNode, reply: &Reply) -> Result<(), Fail
     shown.extend(section.secrets.iter().map(|key| (key.clone(), json!("(secret)"))));
     show::line(&show::printable(&format!("{} (source: {})", section.section, section.source)))?;
     show::fields(&shown.into())?;
-    warn(&section);
+    print_warnings(&section);
     redirect_uri(node, &section.section).await
 }
 
 /// Prints a section's warnings on standard error.
-pub(super) fn warn(section: &SettingsSection) {
+pub(super) fn print_warnings(section: &SettingsSection) {
     for warning in &section.warnings {
         eprintln!("symbolon: warning: {}", show::printable(&format!("{}: {warning}", section.section)));
     }
@@ -84,7 +84,7 @@ pub(super) fn test_result(result: &SettingsTestResult) -> Result<(), Failure> {
 }
 
 /// Lists the presets. This needs no node.
-pub(in crate::cli::live) fn presets(is_json: bool) -> Result<(), Failure> {
+pub(in crate::cli::live) fn print_presets(is_json: bool) -> Result<(), Failure> {
     if is_json {
         let describe = |preset: &Preset| {
             json!({

@@ -11,22 +11,22 @@ use symbolon_api::presets::{PRESETS, Preset};
 use symbolon_core::state::SectionName;
 use symbolon_server::config;
 use symbolon_server::config::options::{self, OptionKind};
-use symbolon_server::settings::{self, Field, Upload};
+use symbolon_server::settings::{self, SectionField, UploadKind};
 
 use crate::cli::live::edit::ReadMode;
-use crate::cli::live::fields::Fields;
-use crate::cli::{Failure, ask_password};
+use crate::cli::live::fields::FieldSchema;
+use crate::cli::{Failure, prompt_for_password};
 
 /// The largest image that is read. The node applies the exact limit, which is lower.
 const MAX_IMAGE_BYTES: u64 = 128 << 10;
 /// The value of a secret that is read from standard input.
 const STANDARD_INPUT: &str = "-";
 
-type Values = BTreeMap<String, Value>;
+type SectionValues = BTreeMap<String, Value>;
 
 /// The changes to a section, as they were typed.
 #[derive(clap::Args)]
-pub(in crate::cli) struct Changes {
+pub(in crate::cli) struct SectionChanges {
     /// Keys as KEY=VALUE. KEY=@FILE reads a certificate, a logo or a secret from a file, and KEY=- reads a secret from
     /// standard input or a prompt. Change a list with KEY+=VALUE or KEY-=VALUE. `KEY=` restores the default.
     #[arg(value_name = "KEY=VALUE")]
@@ -44,14 +44,14 @@ struct Argument<'a> {
 }
 
 /// The keys of one section.
-pub(super) struct Keys(Vec<Field>);
+pub(super) struct SectionKeys(Vec<SectionField>);
 
-impl Changes {
+impl SectionChanges {
     pub(super) fn is_empty(&self) -> bool {
         self.arguments.is_empty() && self.preset.is_none()
     }
 
-    pub(super) fn preset(&self) -> Result<Option<&'static Preset>, Failure> {
+    pub(super) fn find_preset(&self) -> Result<Option<&'static Preset>, Failure> {
         let unknown = |name: &str| {
             let names: Vec<&str> = PRESETS.iter().map(|preset| preset.name).collect();
             Failure::Usage(format!("unknown preset {name:?}; use one of {}", names.join(", ")))
@@ -60,7 +60,7 @@ impl Changes {
     }
 
     /// Only `+=` and `-=` need the stored section.
-    pub(super) fn reads(&self) -> ReadMode {
+    pub(super) fn read_mode(&self) -> ReadMode {
         let edits_list = |typed: &String| Argument::parse(0, typed).is_ok_and(|argument| argument.operator != "=");
         if self.arguments.iter().any(edits_list) { ReadMode::Optional } else { ReadMode::Nothing }
     }
@@ -81,15 +81,20 @@ impl Changes {
 
     /// The values to send to the node. Arguments take precedence over the preset. `inputs` caches files and secrets,
     /// so that a retry does not prompt again.
-    pub(super) fn values(&self, section: &str, stored: &Value, inputs: &mut Values) -> Result<Values, Failure> {
-        let keys = Keys::of(section)?;
+    pub(super) fn resolve_values(
+        &self,
+        section: &str,
+        stored: &Value,
+        inputs: &mut SectionValues,
+    ) -> Result<SectionValues, Failure> {
+        let keys = SectionKeys::for_section(section)?;
         let arguments = self.arguments.iter().enumerate().map(|(index, typed)| Argument::parse(index, typed));
         let mut arguments = arguments.collect::<Result<Vec<_>, _>>()?;
         let mut values = self.preset_values(section, &mut arguments)?;
         let (verbatim, parsed): (Vec<_>, Vec<_>) = arguments.iter().partition(|argument| {
             keys.find(&argument.key).is_some_and(|field| field.is_secret || field.upload.is_some())
         });
-        let mut typed: Vec<String> = parsed.iter().map(|argument| keys.normalized(argument)).collect();
+        let mut typed: Vec<String> = parsed.iter().map(|argument| keys.normalize_argument(argument)).collect();
         // `+=` and `-=` start from the list of the preset, the stored list or the default, unless an argument sets it.
         for field in keys.0.iter().filter(|field| field.kind == OptionKind::List) {
             let operators: Vec<_> = parsed.iter().filter(|it| it.key == field.key).map(|it| it.operator).collect();
@@ -99,7 +104,7 @@ impl Changes {
             }
         }
         values.extend(keys.parser().parse_new(&typed)?);
-        let mut contents = Values::new();
+        let mut contents = SectionValues::new();
         for argument in verbatim {
             let field = keys.find(&argument.key).expect("only known keys are read verbatim");
             if argument.operator != "=" || contents.contains_key(field.key) {
@@ -107,7 +112,7 @@ impl Changes {
             }
             let input = match inputs.remove(field.key) {
                 Some(input) => input,
-                None => content(field, argument.value)?.into(),
+                None => read_content(field, argument.value)?.into(),
             };
             contents.insert(field.key.to_owned(), input);
         }
@@ -117,8 +122,8 @@ impl Changes {
     }
 
     /// The values of the preset, if there is one. Removes its parameter from the arguments.
-    fn preset_values(&self, section: &str, arguments: &mut Vec<Argument<'_>>) -> Result<Values, Failure> {
-        let Some(preset) = self.preset()? else { return Ok(Values::new()) };
+    fn preset_values(&self, section: &str, arguments: &mut Vec<Argument<'_>>) -> Result<SectionValues, Failure> {
+        let Some(preset) = self.find_preset()? else { return Ok(SectionValues::new()) };
         if section.split('.').next() != Some(preset.section) {
             let expected = if preset.section == "upstream" { "upstream.NAME" } else { preset.section };
             return Err(Failure::Usage(format!("the preset {} is for the section {expected}", preset.name)));
@@ -146,12 +151,12 @@ impl Argument<'_> {
     }
 }
 
-impl Keys {
-    pub(super) fn of(section: &str) -> Result<Keys, Failure> {
+impl SectionKeys {
+    pub(super) fn for_section(section: &str) -> Result<SectionKeys, Failure> {
         if section == "policies" {
-            return Ok(Keys(options::all().filter_map(policy_field).collect()));
+            return Ok(SectionKeys(options::all().filter_map(policy_field).collect()));
         }
-        SectionName::parse(section).map(|name| Keys(settings::fields(&name))).ok_or_else(|| {
+        SectionName::parse(section).map(|name| SectionKeys(settings::fields(&name))).ok_or_else(|| {
             Failure::Usage(format!(
                 "unknown section {section:?}: use mail, directory, pages, policies, accounts, lifetimes, backups, \
                  audit, keycloak or upstream.NAME, where NAME consists of lowercase letters, digits and hyphens"
@@ -160,7 +165,7 @@ impl Keys {
     }
 
     /// The values that restore the defaults of these keys.
-    pub(super) fn defaults(&self, keys: &[String]) -> Result<Values, Failure> {
+    pub(super) fn default_values(&self, keys: &[String]) -> Result<SectionValues, Failure> {
         if keys.iter().any(|key| key.contains('=')) {
             return Err(Failure::Usage(
                 "unset takes keys without values; use `symbolon settings set` for values".into(),
@@ -170,13 +175,13 @@ impl Keys {
         Ok(self.parser().parse_new(&typed)?.into_iter().collect())
     }
 
-    fn find(&self, key: &str) -> Option<&Field> {
+    fn find(&self, key: &str) -> Option<&SectionField> {
         self.0.iter().find(|field| field.key == key)
     }
 
     /// The parser that all commands use for their fields.
-    fn parser(&self) -> Fields {
-        let property = |field: &Field| {
+    fn parser(&self) -> FieldSchema {
+        let property = |field: &SectionField| {
             let kind = match field.kind {
                 OptionKind::Flag => "boolean",
                 OptionKind::Number { .. } => "integer",
@@ -185,12 +190,12 @@ impl Keys {
             };
             (field.key.to_owned(), json!({ "type": kind, "description": field.description }))
         };
-        Fields::in_schema(&json!({ "properties": self.0.iter().map(property).collect::<Map<_, _>>() }), &[])
+        FieldSchema::from_schema(&json!({ "properties": self.0.iter().map(property).collect::<Map<_, _>>() }), &[])
     }
 
     /// The argument for the parser, with a list as JSON. Mappings and group names contain spaces, so only commas
     /// separate values. A distinguished name contains commas too, so it is never split.
-    fn normalized(&self, Argument { key, operator, value }: &Argument<'_>) -> String {
+    fn normalize_argument(&self, Argument { key, operator, value }: &Argument<'_>) -> String {
         let is_list = self.find(key).is_some_and(|field| field.kind == OptionKind::List);
         if !is_list || value.trim_start().starts_with('[') || ["", "null"].contains(value) {
             return format!("{key}{operator}{value}");
@@ -203,9 +208,9 @@ impl Keys {
     }
 }
 
-fn policy_field(option: &options::Opt) -> Option<Field> {
+fn policy_field(option: &options::Opt) -> Option<SectionField> {
     let (key, default) = (option.key.strip_prefix("policies.")?, option.default.unwrap_or_default());
-    Some(Field {
+    Some(SectionField {
         key,
         kind: option.kind,
         default,
@@ -217,13 +222,13 @@ fn policy_field(option: &options::Opt) -> Option<Field> {
 }
 
 /// The value of a secret, a certificate or a logo: from a file, from standard input, or as it was typed.
-fn content(field: &Field, typed: &str) -> Result<String, Failure> {
+fn read_content(field: &SectionField, typed: &str) -> Result<String, Failure> {
     let key = field.key;
     let content = match typed.strip_prefix('@') {
         Some(path) => {
             read_file(field, path).map_err(|problem| Failure::Usage(format!("{key}: {path}: {problem}")))?
         }
-        None if field.is_secret && typed == STANDARD_INPUT => ask_password(key)?.to_string(),
+        None if field.is_secret && typed == STANDARD_INPUT => prompt_for_password(key)?.to_string(),
         None if !field.is_secret && std::path::Path::new(typed).is_file() => {
             return Err(Failure::Usage(format!("{key}: to use the contents of a file, write {key}=@{typed}")));
         }
@@ -244,9 +249,9 @@ fn content(field: &Field, typed: &str) -> Result<String, Failure> {
     }
 }
 
-fn read_file(field: &Field, path: &str) -> Result<String, String> {
-    if !matches!(field.upload, Some(Upload::Image)) {
-        return config::text(path.as_ref()).map_err(|problem| problem.to_string());
+fn read_file(field: &SectionField, path: &str) -> Result<String, String> {
+    if !matches!(field.upload, Some(UploadKind::Image)) {
+        return config::read_text(path.as_ref()).map_err(|problem| problem.to_string());
     }
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_IMAGE_BYTES + 1).read_to_end(&mut bytes));
@@ -257,9 +262,13 @@ fn read_file(field: &Field, path: &str) -> Result<String, String> {
 }
 
 /// The help text that lists the keys of all sections.
-pub(super) fn help() -> String {
+pub(super) fn keys_help() -> String {
     let describe = |(section, title): (&str, &str)| {
-        Some(Keys::of(section).ok()?.parser().help().replacen("Fields:", &format!("Keys of {title}:"), 1))
+        Some(SectionKeys::for_section(section).ok()?.parser().help().replacen(
+            "Fields:",
+            &format!("Keys of {title}:"),
+            1,
+        ))
     };
     let fixed = ["mail", "directory", "pages", "policies", "accounts", "lifetimes", "backups", "audit"]
         .map(|section| (section, section));

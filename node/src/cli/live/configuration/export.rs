@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::{Map, Value, json};
 use symbolon_api::configuration::{ConfigurationExport, ConfigurationObject, ExportQuery, PATH};
-use symbolon_core::admin::apply::Run;
+use symbolon_core::admin::apply::ApplyRun;
 
 use super::files::{self, TABLES};
 use crate::cli::Failure;
@@ -30,7 +30,7 @@ pub(in crate::cli) struct ExportArgs {
 impl ExportArgs {
     pub(in crate::cli::live) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let dir = self.dir.display();
-        Run::check_name(&self.name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
+        ApplyRun::check_name(&self.name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
         if !self.force && self.dir.exists() && !files::list(&self.dir)?.is_empty() {
             return Err(Failure::Usage(format!(
                 "{dir} already contains .toml files: use another directory, or --force"
@@ -38,7 +38,7 @@ impl ExportArgs {
         }
         let query = query_string(&ExportQuery { no_users: self.no_users });
         let ConfigurationExport { objects } =
-            node.ask_new_route(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
+            node.call_new_route(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
         let failed = |problem: std::io::Error| Failure::Failed(format!("{dir}: {problem}"));
         let write =
             |name: &str, text: String| std::fs::write(self.dir.join(format!("{name}.toml")), text).map_err(failed);
@@ -46,11 +46,11 @@ impl ExportArgs {
         let mut counts = Map::new();
         for (table, kind) in TABLES {
             let entries: Vec<String> =
-                objects.iter().filter(|it| it.kind == kind).map(|it| entry(table, it)).collect();
+                objects.iter().filter(|it| it.kind == kind).map(|it| format_object(table, it)).collect();
             counts.insert(table.to_owned(), json!(entries.len()));
             write(table, entries.join("\n"))?;
         }
-        write("configuration", format!("name = {}\n", quoted(&self.name)))?;
+        write("configuration", format!("name = {}\n", toml_string(&self.name)))?;
         if node.json {
             return show::json(&json!({ "name": self.name, "directory": dir.to_string(), "exported": counts }));
         }
@@ -64,40 +64,44 @@ impl ExportArgs {
     }
 }
 
-fn entry(table: &str, object: &ConfigurationObject) -> String {
-    let comment = object.current_name.as_deref().map(|name| format!("# Renamed to {}.\n", quoted(name)));
-    let name = if table == "settings" { object.name.clone() } else { key(&object.name) };
+fn format_object(table: &str, object: &ConfigurationObject) -> String {
+    let comment = object.current_name.as_deref().map(|name| format!("# Renamed to {}.\n", toml_string(name)));
+    let name = if table == "settings" { object.name.clone() } else { toml_key(&object.name) };
     // An app can have dozens of mappings, so each gets its own line.
     let (mappings, others): (Vec<_>, Vec<_>) =
         object.fields.iter().flatten().partition(|it| it.0 == "claim_mappings");
-    let mappings = assignments(mappings.into_iter().filter_map(|it| it.1.as_object()).flatten());
-    let lines = assignments(others.into_iter()).chain(mappings.map(|line| format!("claim_mappings.{line}")));
+    let mappings = toml_assignments(mappings.into_iter().filter_map(|it| it.1.as_object()).flatten());
+    let lines = toml_assignments(others.into_iter()).chain(mappings.map(|line| format!("claim_mappings.{line}")));
     let lines: String = lines.map(|line| line + "\n").collect();
     format!("{}[{table}.{name}]\n{lines}", comment.unwrap_or_default())
 }
 
 /// TOML has no null, so such members are left out.
-fn assignments<'a>(fields: impl Iterator<Item = (&'a String, &'a Value)>) -> impl Iterator<Item = String> {
-    fields.filter(|(_, value)| !value.is_null()).map(|(name, value)| format!("{} = {}", key(name), literal(value)))
+fn toml_assignments<'a>(fields: impl Iterator<Item = (&'a String, &'a Value)>) -> impl Iterator<Item = String> {
+    fields
+        .filter(|(_, value)| !value.is_null())
+        .map(|(name, value)| format!("{} = {}", toml_key(name), toml_literal(value)))
 }
 
 /// A TOML value on one line, so that a diff shows one line for each changed field.
-pub(super) fn literal(value: &Value) -> String {
+pub(super) fn toml_literal(value: &Value) -> String {
     match value {
-        Value::String(text) => quoted(text),
-        Value::Array(items) => format!("[{}]", items.iter().map(literal).collect::<Vec<_>>().join(", ")),
-        Value::Object(members) => format!("{{ {} }}", assignments(members.iter()).collect::<Vec<_>>().join(", ")),
+        Value::String(text) => toml_string(text),
+        Value::Array(items) => format!("[{}]", items.iter().map(toml_literal).collect::<Vec<_>>().join(", ")),
+        Value::Object(members) => {
+            format!("{{ {} }}", toml_assignments(members.iter()).collect::<Vec<_>>().join(", "))
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
 }
 
-fn key(name: &str) -> String {
+fn toml_key(name: &str) -> String {
     let is_bare = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-    if is_bare { name.to_owned() } else { quoted(name) }
+    if is_bare { name.to_owned() } else { toml_string(name) }
 }
 
 /// A basic string. Characters that an editor may take for line breaks, or that reorder text, are escaped.
-fn quoted(text: &str) -> String {
+fn toml_string(text: &str) -> String {
     let escape = |char: char| match char {
         '"' | '\\' => format!("\\{char}"),
         '\n' => "\\n".to_owned(),

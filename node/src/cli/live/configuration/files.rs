@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use symbolon_api::configuration::{ConfigurationObject, MAX_BODY_BYTES};
-use symbolon_core::admin::apply::{DENIED_AT, MAX_OBJECTS, MAX_PROBLEMS, Run};
+use symbolon_core::admin::apply::{ApplyRun, DENIED_AT, MAX_OBJECTS, MAX_PROBLEMS};
 use symbolon_core::config::Policies;
 use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, name, schema_of};
 use symbolon_server::config::{decode_text, parse_toml};
@@ -19,7 +19,7 @@ use crate::cli::Failure;
 use crate::cli::live::protocol_apps::import_metadata_file;
 use crate::cli::live::show::printable;
 
-/// The most files and subdirectories that are examined.
+/// The maximum number of files and subdirectories that are examined.
 const MAX_ENTRIES: usize = 100_000;
 /// The top-level tables, each with the kind of its objects.
 pub(super) const TABLES: [(&str, &str); 5] =
@@ -33,7 +33,7 @@ const SYNONYMS: [(&str, &str); 5] = [
     ("deny", "denied"),
 ];
 /// Keys that commands or other formats have and the files do not, each with the kind of object and the remedy.
-const MISPLACED: [(&str, &str, &str); 6] = [
+const UNSUPPORTED_KEYS: [(&str, &str, &str); 6] = [
     ("app", "client_id", "the client ID is the table's name, as in [apps.CLIENT_ID]"),
     ("app", "disabled", "to admit no users, set for = []"),
     ("app", "enabled", "to admit no users, set for = []"),
@@ -43,7 +43,7 @@ const MISPLACED: [(&str, &str, &str); 6] = [
 ];
 
 /// The keys of an object, each with whether it is a secret.
-type Keys = BTreeMap<String, bool>;
+type KnownKeys = BTreeMap<String, bool>;
 
 /// The contents of a directory.
 #[derive(Default)]
@@ -62,36 +62,36 @@ pub(super) struct Location {
 }
 
 /// A file that is being read.
-struct Source<'a> {
+struct SourceFile<'a> {
     path: &'a Path,
     line_starts: Vec<usize>,
 }
 
-struct Reader<'a> {
+struct ConfigurationReader<'a> {
     secrets: &'a SecretArgs,
     configuration: Configuration,
     /// The name that a file states, and where.
     name: Option<(String, String)>,
     /// The position of each object, by kind and name.
     seen: BTreeMap<(&'static str, String), usize>,
-    keys: BTreeMap<&'static str, Keys>,
+    keys: BTreeMap<&'static str, KnownKeys>,
     errors: Vec<String>,
 }
 
 impl Location {
     /// `FILE:LINE` of a field, or of the object if it lacks the field.
-    pub(super) fn of(&self, field: &str) -> String {
+    pub(super) fn field_location(&self, field: &str) -> String {
         format!("{}:{}", self.file, self.fields.get(field).unwrap_or(&self.line))
     }
 }
 
-impl Source<'_> {
-    fn line(&self, offset: usize) -> usize {
+impl SourceFile<'_> {
+    fn line_number(&self, offset: usize) -> usize {
         self.line_starts.partition_point(|start| *start <= offset)
     }
 
-    fn at(&self, offset: usize) -> String {
-        format!("{}:{}", self.path.display(), self.line(offset))
+    fn location_at(&self, offset: usize) -> String {
+        format!("{}:{}", self.path.display(), self.line_number(offset))
     }
 }
 
@@ -103,9 +103,9 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
         return Err(usage("the directory contains no .toml files; `symbolon export DIR` creates some"));
     }
     let (configuration, seen, errors) = Default::default();
-    let mut reader = Reader { secrets, configuration, name: None, seen, keys: known_keys(), errors };
+    let mut reader = ConfigurationReader { secrets, configuration, name: None, seen, keys: known_keys(), errors };
     paths.iter().for_each(|path| reader.read_file(path));
-    let Reader { mut configuration, name: stated, errors, .. } = reader;
+    let ConfigurationReader { mut configuration, name: stated, errors, .. } = reader;
     if !errors.is_empty() {
         return Err(Failure::Usage(errors.join("\n")));
     }
@@ -125,7 +125,7 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
             ));
         }
     };
-    Run::check_name(&name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
+    ApplyRun::check_name(&name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
     copy_denials(&mut configuration.objects);
     Ok(Configuration { name, ..configuration })
 }
@@ -188,8 +188,8 @@ pub(super) fn list(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// The keys of each kind except settings, and those of the section `policies`.
-fn known_keys() -> BTreeMap<&'static str, Keys> {
-    let keys = |schema: Value, further: &[&str], secrets: &[&str]| -> Keys {
+fn known_keys() -> BTreeMap<&'static str, KnownKeys> {
+    let keys = |schema: Value, further: &[&str], secrets: &[&str]| -> KnownKeys {
         let own = schema["properties"].as_object().into_iter().flat_map(Map::keys).map(String::as_str);
         let all = own.filter(|key| *key != "claim_types").chain(further.iter().chain(secrets).copied());
         all.map(|key| (key.to_owned(), secrets.contains(&key))).collect()
@@ -204,7 +204,7 @@ fn known_keys() -> BTreeMap<&'static str, Keys> {
 }
 
 /// The candidate that is most likely meant.
-pub(super) fn closest<'a>(typed: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub(super) fn closest_match<'a>(typed: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_lowercase();
     let score = |candidate: &str| match SYNONYMS.contains(&(typed.as_str(), candidate)) {
         true => 1.0,
@@ -214,32 +214,32 @@ pub(super) fn closest<'a>(typed: &str, candidates: impl Iterator<Item = &'a str>
     scored.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, candidate)| candidate)
 }
 
-fn unknown(what: &str, typed: &str, known: &[&str]) -> String {
+fn unknown_name_message(what: &str, typed: &str, known: &[&str]) -> String {
     let typed: String = typed.chars().take(64).collect();
-    match closest(&typed, known.iter().copied()) {
-        Some(meant) => format!("unknown {what} {typed:?}; did you mean {meant}?"),
+    match closest_match(&typed, known.iter().copied()) {
+        Some(suggestion) => format!("unknown {what} {typed:?}; did you mean {suggestion}?"),
         None => format!("unknown {what} {typed:?}; use one of: {}", known.join(", ")),
     }
 }
 
-fn unknown_key((kind, name): (&str, &str), key: &str, value: &DeValue<'_>, keys: &Keys) -> String {
-    if let Some((.., remedy)) = MISPLACED.iter().find(|it| (it.0, it.1) == (kind, key)) {
+fn unknown_key((kind, name): (&str, &str), key: &str, value: &DeValue<'_>, keys: &KnownKeys) -> String {
+    if let Some((.., remedy)) = UNSUPPORTED_KEYS.iter().find(|it| (it.0, it.1) == (kind, key)) {
         return format!("unknown key {key:?}; {remedy}");
     }
     let known: Vec<&str> = keys.keys().map(String::as_str).collect();
-    if kind != "settings" && value.as_table().is_some() && closest(key, known.iter().copied()).is_none() {
+    if kind != "settings" && value.as_table().is_some() && closest_match(key, known.iter().copied()).is_none() {
         return format!("unknown key {key:?}; if the name contains a period, quote it: [{kind}s.\"{name}.{key}\"]");
     }
-    unknown("key", key, &known)
+    unknown_name_message("key", key, &known)
 }
 
 /// `scope` is a list in commands, and space-separated text in the admin API. The files accept both.
-fn joined(value: Value) -> Value {
+fn join_scope_list(value: Value) -> Value {
     serde_json::from_value::<Vec<String>>(value.clone()).map_or(value, |scopes| json!(scopes.join(" ")))
 }
 
-impl Reader<'_> {
-    fn error(&mut self, at: &str, problem: &str) {
+impl ConfigurationReader<'_> {
+    fn add_error(&mut self, at: &str, problem: &str) {
         if self.errors.len() < MAX_PROBLEMS {
             self.errors.push(printable(&format!("{at}: {problem}")));
         }
@@ -248,31 +248,36 @@ impl Reader<'_> {
     fn read_file(&mut self, path: &Path) {
         let text = match std::fs::read(path).map_err(|problem| problem.to_string()).and_then(|it| decode_text(&it)) {
             Ok(text) => text,
-            Err(problem) => return self.error(&path.display().to_string(), &problem),
+            Err(problem) => return self.add_error(&path.display().to_string(), &problem),
         };
         let line_starts = [0].into_iter().chain(text.match_indices('\n').map(|(offset, _)| offset + 1)).collect();
-        let source = Source { path, line_starts };
+        let source = SourceFile { path, line_starts };
         let document = match parse_toml(&text) {
             Ok(document) => document,
-            Err((offset, problem)) => return self.error(&source.at(offset), &problem),
+            Err((offset, problem)) => return self.add_error(&source.location_at(offset), &problem),
         };
         for (key, value) in &document {
-            let (at, key): (String, &str) = (source.at(key.span().start), key.get_ref());
+            let (at, key): (String, &str) = (source.location_at(key.span().start), key.get_ref());
             match TABLES.iter().find(|(table, _)| *table == key) {
                 Some((_, kind)) => self.read_table(&source, kind, (key, ""), value),
                 None if key == "name" => self.read_name(at, value.get_ref()),
-                None => self
-                    .error(&at, &unknown("key", key, &[&["name"][..], &TABLES.map(|(table, _)| table)[..]].concat())),
+                None => self.add_error(
+                    &at,
+                    &unknown_name_message("key", key, &[&["name"][..], &TABLES.map(|(table, _)| table)[..]].concat()),
+                ),
             }
         }
     }
 
     fn read_name(&mut self, at: String, value: &DeValue<'_>) {
         let name = value.as_str().unwrap_or_default();
-        match (Run::check_name(name), self.name.clone()) {
-            (Err(invalid), _) => self.error(&at, &invalid.to_string()),
+        match (ApplyRun::check_name(name), self.name.clone()) {
+            (Err(invalid), _) => self.add_error(&at, &invalid.to_string()),
             (_, Some((other, there))) if other != name => {
-                self.error(&at, &format!("{there} names the configuration {other:?}: use one directory for each"));
+                self.add_error(
+                    &at,
+                    &format!("{there} names the configuration {other:?}: use one directory for each"),
+                );
             }
             _ => self.name = Some((name.to_owned(), at)),
         }
@@ -281,14 +286,14 @@ impl Reader<'_> {
     /// Reads the objects in the table `path`, whose names begin with `prefix`.
     fn read_table(
         &mut self,
-        source: &Source<'_>,
+        source: &SourceFile<'_>,
         kind: &'static str,
         (path, prefix): (&str, &str),
         value: &Spanned<DeValue<'_>>,
     ) {
         let expected = format!("define each entry in a table of its own, such as [{path}.NAME]");
         let Some(table) = value.get_ref().as_table() else {
-            return self.error(&source.at(value.span().start), &expected);
+            return self.add_error(&source.location_at(value.span().start), &expected);
         };
         for (name, value) in table {
             let (offset, name) = (name.span().start, format!("{prefix}{}", name.get_ref()));
@@ -297,19 +302,27 @@ impl Reader<'_> {
                     self.read_table(source, kind, ("settings.upstream", "upstream."), value);
                 }
                 Some(fields) => self.read_object(source, (kind, name), offset, fields),
-                None => self.error(&source.at(offset), &expected),
+                None => self.add_error(&source.location_at(offset), &expected),
             }
         }
     }
 
-    fn read_object(&mut self, source: &Source<'_>, id: (&'static str, String), offset: usize, table: &DeTable<'_>) {
+    fn read_object(
+        &mut self,
+        source: &SourceFile<'_>,
+        id: (&'static str, String),
+        offset: usize,
+        table: &DeTable<'_>,
+    ) {
         let (kind, name) = id.clone();
         if let Some(first) = self.seen.get(&id) {
-            let first = self.configuration.locations[*first].of("");
-            return self
-                .error(&source.at(offset), &format!("{kind} {name} is already defined at {first}: remove one"));
+            let first = self.configuration.locations[*first].field_location("");
+            return self.add_error(
+                &source.location_at(offset),
+                &format!("{kind} {name} is already defined at {first}: remove one"),
+            );
         }
-        let section = SectionName::parse(&name).filter(|_| kind == "settings").map(|section| -> Keys {
+        let section = SectionName::parse(&name).filter(|_| kind == "settings").map(|section| -> KnownKeys {
             settings::fields(&section).iter().map(|field| (field.key.to_owned(), field.is_secret)).collect()
         });
         let common = if kind == "settings" && name == "policies" { "policies" } else { kind };
@@ -326,33 +339,36 @@ impl Reader<'_> {
                 "keycloak",
                 "upstream.NAME",
             ];
-            return self.error(&source.at(offset), &unknown("section", &name, &sections));
+            return self.add_error(&source.location_at(offset), &unknown_name_message("section", &name, &sections));
         };
         let file = source.path.display().to_string();
-        let mut location = Location { file, line: source.line(offset), fields: BTreeMap::new() };
+        let mut location = Location { file, line: source.line_number(offset), fields: BTreeMap::new() };
         let (mut fields, mut secrets, mut errors) = (Map::new(), BTreeMap::new(), Vec::new());
         for (key, value) in table {
-            let (line, key) = (source.line(key.span().start), key.get_ref().to_string());
+            let (line, key) = (source.line_number(key.span().start), key.get_ref().to_string());
             location.fields.insert(key.clone(), line);
-            let mut fail = |problem: String| errors.push((location.of(&key), format!("{kind} {name}: {problem}")));
+            let mut fail =
+                |problem: String| errors.push((location.field_location(&key), format!("{kind} {name}: {problem}")));
             match (keys.get(&key), to_json(value.get_ref())) {
                 (None, _) if self.errors.len() >= MAX_PROBLEMS => {}
                 (None, _) => fail(unknown_key((kind, name.as_str()), &key, value.get_ref(), keys)),
                 (_, None) => fail(format!("{key}: the number is out of range")),
-                (Some(false), Some(value)) if key == "scope" => _ = fields.insert(key.clone(), joined(value)),
+                (Some(false), Some(value)) if key == "scope" => {
+                    _ = fields.insert(key.clone(), join_scope_list(value))
+                }
                 (Some(false), Some(value)) => _ = fields.insert(key.clone(), value),
-                (Some(true), Some(reference)) => match self.secrets.resolve(&reference, source.path) {
+                (Some(true), Some(reference)) => match self.secrets.resolve_secret(&reference, source.path) {
                     Ok(secret) => _ = secrets.insert(key.clone(), secret),
                     Err(problem) => fail(format!("{key}: {problem}")),
                 },
             }
         }
-        let at = location.of(METADATA_FIELD);
+        let at = location.field_location(METADATA_FIELD);
         match import_metadata_file(&mut fields, source.path) {
             Ok(warnings) => warnings.iter().for_each(|it| eprintln!("symbolon: warning: {at}: {}", printable(it))),
             Err(problem) => errors.push((at, format!("{kind} {name}: {METADATA_FIELD}: {problem}"))),
         }
-        errors.iter().for_each(|(at, problem)| self.error(at, problem));
+        errors.iter().for_each(|(at, problem)| self.add_error(at, problem));
         self.seen.insert(id, self.configuration.objects.len());
         self.configuration.locations.push(location);
         let object =

@@ -21,7 +21,7 @@ pub(in crate::cli) use release::ReleaseArgs;
 
 use self::files::Configuration;
 use super::connection::RemoteNode;
-use super::{AppliedChange, WaitArgs, show, submit};
+use super::{AppliedChange, WaitArgs, show, submit_change};
 use crate::cli::{Failure, confirm};
 
 /// The arguments of `symbolon apply`.
@@ -66,7 +66,7 @@ impl ApplyArgs {
         let plan = self.request_plan(node, &configuration).await?;
         let has_changes = plan.steps.iter().any(report::is_change);
         if !node.json {
-            show::line(&report::plan(&configuration.name, &plan))?;
+            show::line(&report::format_plan(&configuration.name, &plan))?;
         }
         report::warnings(&plan).for_each(|warning| eprintln!("symbolon: warning: {warning}"));
         let outcome = self.apply_plan(node, &configuration, &plan, has_changes).await;
@@ -92,8 +92,9 @@ impl ApplyArgs {
             return Err(files::too_large(&self.dir));
         }
         let plan: ConfigurationPlan =
-            node.ask_new_route(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
-        let problems: Vec<String> = plan.problems.iter().map(|problem| report::problem(files, problem)).collect();
+            node.call_new_route(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
+        let problems: Vec<String> =
+            plan.problems.iter().map(|problem| report::format_problem(files, problem)).collect();
         if problems.is_empty() { Ok(plan) } else { Err(Failure::Usage(problems.join("\n"))) }
     }
 
@@ -117,7 +118,7 @@ impl ApplyArgs {
                 let problem = "nothing was changed: pass --yes to apply this plan, or --plan to only show it";
                 return Err(Failure::Usage(problem.into()));
             }
-            if !confirm::ask("Apply this plan?")? {
+            if !confirm::prompt_yes_no("Apply this plan?")? {
                 return Err(Failure::Failed("canceled; nothing was changed".into()));
             }
         }
@@ -140,7 +141,7 @@ impl ApplyArgs {
         plan: &ConfigurationPlan,
     ) -> Result<Option<AppliedChange>, Failure> {
         let writes = plan.steps.iter().filter(|step| step.action != "none");
-        let steps: Vec<ApprovedStep> = writes.map(|step| approved(configuration, step)).collect();
+        let steps: Vec<ApprovedStep> = writes.map(|step| to_approved_step(configuration, step)).collect();
         let runs =
             steps.split_inclusive(|step| step.object.kind == "user" && step.object.secrets.contains_key("password"));
         let (path, no_wait) = (format!("{PATH}/apply"), WaitArgs { wait: Some("0".into()), timeout: None });
@@ -149,7 +150,7 @@ impl ApplyArgs {
             let body =
                 json!(ApplyBody { name: configuration.name.clone(), options: self.options(), steps: batch.to_vec() });
             let wait = if sent + batch.len() == steps.len() { &self.wait } else { &no_wait };
-            last = Some(submit(node, ("POST", &path), Some(&body), wait).await.map_err(|failure| {
+            last = Some(submit_change(node, ("POST", &path), Some(&body), wait).await.map_err(|failure| {
                 if sent == 0 {
                     return failure;
                 }
@@ -163,7 +164,7 @@ impl ApplyArgs {
     }
 }
 
-fn approved(configuration: &Configuration, step: &PlannedStep) -> ApprovedStep {
+fn to_approved_step(configuration: &Configuration, step: &PlannedStep) -> ApprovedStep {
     let removal = || ConfigurationObject { kind: step.kind.clone(), name: step.name.clone(), ..Default::default() };
     let mut object = step.index.and_then(|index| configuration.objects.get(index)).cloned().unwrap_or_else(removal);
     // A password applies only at creation, and would end the batch.

@@ -6,11 +6,11 @@ use serde_json::Value;
 use symbolon_api::configuration::{ConfigurationPlan, PlanProblem, PlannedStep, StepNote};
 use symbolon_core::admin::SaveSettings;
 
-use super::export::literal;
-use super::files::{Configuration, closest};
+use super::export::toml_literal;
+use super::files::{Configuration, closest_match};
 use crate::cli::live::show::printable;
 
-/// The most characters shown of a logo, which is in base64.
+/// The maximum number of characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
 /// The codes of the notes that are repeated as warnings.
 const WARNINGS: [&str; 5] = ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld"];
@@ -24,14 +24,16 @@ pub(super) fn is_shown(step: &PlannedStep) -> bool {
     is_change(step) || !step.notes.is_empty()
 }
 
-pub(super) fn plan(name: &str, plan: &ConfigurationPlan) -> String {
+pub(super) fn format_plan(name: &str, plan: &ConfigurationPlan) -> String {
     let (mut lines, mut counts) = (Vec::new(), BTreeMap::<&str, usize>::new());
     for step in plan.steps.iter().filter(|step| is_shown(step)) {
         let action = if is_change(step) { step.action.as_str() } else { "keep" };
         *counts.entry(action).or_default() += 1;
         lines.push(format!("{action} {} {}", step.kind, step.name));
-        lines.extend(step.changes.iter().map(|(field, values)| format!("    {field}: {}", change(field, values))));
-        lines.extend(step.notes.iter().map(|one| format!("    note: {}", note(one))));
+        lines.extend(
+            step.changes.iter().map(|(field, values)| format!("    {field}: {}", format_change(field, values))),
+        );
+        lines.extend(step.notes.iter().map(|one| format!("    note: {}", format_note(one))));
     }
     counts.remove("keep");
     let counts: Vec<String> = counts.iter().map(|(action, count)| format!("{count} to {action}")).collect();
@@ -40,10 +42,10 @@ pub(super) fn plan(name: &str, plan: &ConfigurationPlan) -> String {
     lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
 }
 
-fn change(field: &str, values: &[Value]) -> String {
+fn format_change(field: &str, values: &[Value]) -> String {
     let show = |value: &Value| match field {
-        "logo" | "dark_logo" => literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
-        _ => literal(value),
+        "logo" | "dark_logo" => toml_literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
+        _ => toml_literal(value),
     };
     match values {
         [Value::Null, Value::Null] => "(secret)".to_owned(),
@@ -53,7 +55,7 @@ fn change(field: &str, values: &[Value]) -> String {
     }
 }
 
-fn note(StepNote { code, subject }: &StepNote) -> String {
+fn format_note(StepNote { code, subject }: &StepNote) -> String {
     let change = match code.as_str() {
         "disabled" => "disabled it".to_owned(),
         "deleted" => {
@@ -115,7 +117,7 @@ fn note(StepNote { code, subject }: &StepNote) -> String {
 pub(super) fn warnings(plan: &ConfigurationPlan) -> impl Iterator<Item = String> {
     plan.steps.iter().flat_map(|step| {
         let urgent = step.notes.iter().filter(|one| WARNINGS.contains(&one.code.as_str()));
-        urgent.map(move |one| printable(&format!("{} {}: {}", step.kind, step.name, note(one))))
+        urgent.map(move |one| printable(&format!("{} {}: {}", step.kind, step.name, format_note(one))))
     })
 }
 
@@ -127,14 +129,14 @@ pub(super) fn mass_removal(plan: &ConfigurationPlan) -> Option<String> {
 }
 
 /// A problem with its file and line.
-pub(super) fn problem(configuration: &Configuration, problem: &PlanProblem) -> String {
+pub(super) fn format_problem(configuration: &Configuration, problem: &PlanProblem) -> String {
     let PlanProblem { index, kind, name, message, missing } = problem;
     let mut field = message.split([':', '.', '[', ' ']).next().unwrap_or_default();
     let mut advice = if field == SaveSettings::UNCONFIRMED { ", by passing --same-users" } else { "" }.to_owned();
     if let Some(missing) = missing {
         // The message begins with the kind of the missing object.
         let defined = configuration.objects.iter().filter(|it| it.kind == field).map(|it| it.name.as_str());
-        advice = match closest(missing, defined) {
+        advice = match closest_match(missing, defined) {
             _ if kind == "app" && missing == "everyone" => {
                 "; to admit all users, write for = \"everyone\"".to_owned()
             }
@@ -150,7 +152,7 @@ pub(super) fn problem(configuration: &Configuration, problem: &PlanProblem) -> S
         };
     }
     printable(&match index.and_then(|index| configuration.locations.get(index)) {
-        Some(location) => format!("{}: {kind} {name}: {message}{advice}", location.of(field)),
+        Some(location) => format!("{}: {kind} {name}: {message}{advice}", location.field_location(field)),
         None => format!("{kind} {name}, which the files no longer name: {message}"),
     })
 }

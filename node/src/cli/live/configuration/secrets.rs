@@ -8,8 +8,8 @@ use serde_json::Value;
 use symbolon_server::config::decode_text;
 use zeroize::Zeroizing;
 
+use crate::cli::env_var;
 use crate::cli::live::connection::TOKEN_VARIABLE;
-use crate::cli::variable;
 
 /// The largest file with a secret.
 const MAX_SECRET_BYTES: u64 = 64 << 10;
@@ -30,7 +30,7 @@ pub(super) struct SecretArgs {
 
 impl SecretArgs {
     /// The secret that a reference in `file` names; `None` with `--no-secrets`. No error repeats a secret.
-    pub(super) fn resolve(&self, reference: &Value, file: &Path) -> Result<Option<Zeroizing<String>>, String> {
+    pub(super) fn resolve_secret(&self, reference: &Value, file: &Path) -> Result<Option<Zeroizing<String>>, String> {
         let entry = reference.as_object().filter(|table| table.len() == 1).and_then(|table| table.iter().next());
         let secret = match entry.map(|(source, name)| (source.as_str(), name.as_str())) {
             Some(("env" | "file", Some(_))) if self.no_secrets => return Ok(None),
@@ -52,7 +52,7 @@ impl SecretArgs {
         if !self.allow_env.iter().any(matches) {
             return Err(format!("this variable is not allowed: pass --allow-env {name}"));
         }
-        variable(name).map(Zeroizing::new).ok_or_else(|| format!("the variable {name} is empty or not set"))
+        env_var(name).map(Zeroizing::new).ok_or_else(|| format!("the variable {name} is empty or not set"))
     }
 
     fn read_file(&self, path: &Path) -> Result<Zeroizing<String>, String> {

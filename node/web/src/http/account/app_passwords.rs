@@ -64,7 +64,7 @@ struct CreatedPage<'a> {
 }
 
 /// An app's name, and the username that it expects. The app may still know a renamed user by the original name.
-fn names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'a str, &'a str) {
+fn app_and_user_names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'a str, &'a str) {
     let app = view.get::<Client>(client);
     (app.map_or(client, |app| &app.name), view.name_for_app(app, Namespace::Users, user))
 }
@@ -73,7 +73,8 @@ fn names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'a str, &'a st
 pub(in crate::http) fn rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AppPasswordRow<'a>> {
     let own = &text.app_passwords;
     let shown = view.app_passwords(user).into_iter().map(|(id, password)| {
-        let ((app, username), created) = (names(view, &password.client, user), date_element(text, password.created));
+        let ((app, username), created) =
+            (app_and_user_names(view, &password.client, user), date_element(text, password.created));
         AppPasswordRow {
             id: id.to_owned(),
             name: password.name.clone(),
@@ -92,7 +93,7 @@ pub(in crate::http) fn rows<'a>(text: &'a Texts, view: &View, user: &str, now: W
     shown.collect()
 }
 
-async fn create(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
+async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let field = |name| form.get(name).unwrap_or_default().to_owned();
     // Text that is not a number is out of range, so that it is refused.
     let lifetime = form
@@ -101,29 +102,29 @@ async fn create(AccountForm(person, form): AccountForm) -> Result<Response, Earl
         .map(|days| days.parse().map_or(Duration::MAX, |days: u32| DAY * days));
     let client = field("app");
     let question =
-        CreateAppPassword { session: person.session.clone(), client: client.clone(), name: field("name"), lifetime };
-    let created = person.apply(question).await.map_err(|error| match error.status {
+        CreateAppPassword { session: owner.session.clone(), client: client.clone(), name: field("name"), lifetime };
+    let created = owner.apply(question).await.map_err(|error| match error.status {
         400 => {
-            let text = &person.app.text;
+            let text = &owner.app.text;
             let problem = text.localize(&error.reason);
             // The prefix is the name of a field in the core, which the form does not show.
             let problem = text.account.refused(problem.split_once(": ").map_or(&*problem, |(_, rest)| rest));
-            (StatusCode::BAD_REQUEST, person.page("open=app-password", Some(problem))).into_response()
+            (StatusCode::BAD_REQUEST, owner.page("open=app-password", Some(problem))).into_response()
         }
-        _ => person.refuse(&error),
+        _ => owner.refuse(&error),
     })?;
-    let view = person.app.handle.view();
-    let (app, username) = names(&view, &client, &person.session.user);
-    Ok(render(&CreatedPage { site: person.app.site(), app, username, password: &created.password }))
+    let view = owner.app.handle.view();
+    let (app, username) = app_and_user_names(&view, &client, &owner.session.user);
+    Ok(render(&CreatedPage { site: owner.app.site(), app, username, password: &created.password }))
 }
 
 /// Needs no recent sign-in, because a user who has lost a device is in a hurry.
-async fn revoke(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
-    let (app, user) = (&person.app, &person.session.user);
+async fn revoke(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user) = (&owner.app, &owner.session.user);
     let question = RevokeAppPasswords { user: user.clone(), id: Some(form.get("revoke").unwrap_or_default().into()) };
-    match app.ask(Actor::User(user.clone()), question, Some(brief_wait())).await {
+    match app.execute(Actor::User(user.clone()), question, Some(brief_wait())).await {
         Ok((Ok(()), _)) => Ok(see_other(&app.site().at("/ui/account?done=app-password-revoked"))),
-        Ok((Err(_), _)) => Err(person.show_error(app.text.app_passwords.not_found())),
+        Ok((Err(_), _)) => Err(owner.show_error(app.text.app_passwords.not_found())),
         Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
     }
 }

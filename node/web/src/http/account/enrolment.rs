@@ -22,9 +22,9 @@ use zeroize::Zeroizing;
 
 use super::{AuthenticatorPage, AuthenticatorSecret, RecoveryCodesPage, with_cookies};
 use crate::http::ApiError;
-use crate::http::login::session::{SameOrigin, cookie_of, session_cookie};
+use crate::http::login::session::{SameOrigin, read_session_cookie, session_cookie};
 use crate::http::login::sign_in::{Cookies, SignInContext, SignInStep, TICKET_COOKIE};
-use crate::http::login::sign_in_pages::{MAX_BYTES, next_url, or_account};
+use crate::http::login::sign_in_pages::{MAX_BYTES, next_url, query_or_account};
 use crate::http::login::{link, shown_user};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{self, Json, PathParams, brief_wait};
@@ -44,7 +44,7 @@ const LINK_MAX_AGE_S: u64 = 3600;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/enroll/{value}", get(open_link))
-        .route(PAGE, get(show))
+        .route(PAGE, get(show_page))
         .route("/ui/sign-in/enroll/authenticator", post(begin_authenticator))
         .route("/ui/sign-in/enroll/authenticator/confirm", post(confirm_authenticator))
         .route("/ui/sign-in/enroll/passkey", post(begin_passkey))
@@ -82,10 +82,10 @@ impl<'a> Enrollee<'a> {
         let ticket = Zeroizing::new(cookie.trim_end_matches(STAY_SIGNED_IN_SUFFIX).to_owned());
         let proof = EnrolmentProof { ticket, link: visitor.own_cookie(LINK_COOKIE) };
         let EnrolmentStatus { user, needs_link } =
-            app.ask(visitor.actor(), ReadEnrolment(proof.clone()), None).await?.0?;
+            app.execute(visitor.actor(), ReadEnrolment(proof.clone()), None).await?.0?;
         Ok(Enrollee {
             app,
-            visitor: visitor.staying(cookie.ends_with(STAY_SIGNED_IN_SUFFIX)),
+            visitor: visitor.with_stay_signed_in(cookie.ends_with(STAY_SIGNED_IN_SUFFIX)),
             proof,
             user,
             needs_link,
@@ -93,13 +93,15 @@ impl<'a> Enrollee<'a> {
     }
 
     /// Like [`Enrollee::find`], for a form that must have been shown to the same user.
-    async fn of_form(
+    async fn from_form(
         app: &'a PageContext,
         visitor: SignInContext<'a>,
         form: &Form,
     ) -> Result<Enrollee<'a>, Response> {
-        let enrollee = Enrollee::find(app, visitor).await.map_err(|error| refuse(app, request_of(form), &error))?;
-        shown_user::refusal(app, form.get(shown_user::FIELD), &enrollee.user).map_or(Ok(enrollee), Err)
+        let enrollee = Enrollee::find(app, visitor)
+            .await
+            .map_err(|error| failure_response(app, pending_request(form), &error))?;
+        shown_user::mismatch_page(app, form.get(shown_user::FIELD), &enrollee.user).map_or(Ok(enrollee), Err)
     }
 
     /// Stores the factor and signs the user in. Returns their recovery codes, and the address at which they continue.
@@ -110,14 +112,14 @@ impl<'a> Enrollee<'a> {
     ) -> Result<(PlainRecoveryCodes, String, Cookies), ApiError> {
         let (app, actor) = (self.app, Actor::User(self.user.clone()));
         let question = Enrol { proof: self.proof.clone(), user: self.user.clone(), factor };
-        let (answer, receipt) = app.ask(actor.clone(), question, Some(brief_wait())).await?;
+        let (answer, receipt) = app.execute(actor.clone(), question, Some(brief_wait())).await?;
         let EnrolmentResult { session, codes } = answer.inspect_err(|fault| {
-            app.note_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
+            app.audit_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
         })?;
         app.notify_user_logout(&self.user);
-        let logged_in = app.ask(actor, ReissueSession { session, receipt }, None).await?.0?;
+        let logged_in = app.execute(actor, ReissueSession { session, receipt }, None).await?.0?;
         let SignInStep::Complete(session, mut cookies) =
-            self.visitor.complete(logged_in, VerifySecondFactor::NAME).await?
+            self.visitor.complete_sign_in(logged_in, VerifySecondFactor::NAME).await?
         else {
             return Err(LoginFault::TooLate.into());
         };
@@ -126,8 +128,8 @@ impl<'a> Enrollee<'a> {
     }
 }
 
-fn request_of(form: &Form) -> &str {
-    or_account(form.get("request").unwrap_or_default())
+fn pending_request(form: &Form) -> &str {
+    query_or_account(form.get("request").unwrap_or_default())
 }
 
 async fn read_form(request: Request) -> Result<Form, ApiError> {
@@ -136,7 +138,7 @@ async fn read_form(request: Request) -> Result<Form, ApiError> {
 }
 
 /// The response to a step that failed. Without a valid ticket, the user signs in again.
-fn refuse(app: &PageContext, request: &str, error: &ApiError) -> Response {
+fn failure_response(app: &PageContext, request: &str, error: &ApiError) -> Response {
     match error.status {
         503 => unavailable_page(app, &error.message),
         403 => see_other(&app.site().at(&format!("{PAGE}?{request}"))),
@@ -145,7 +147,7 @@ fn refuse(app: &PageContext, request: &str, error: &ApiError) -> Response {
 }
 
 /// Redirects to the enrolment page with this ticket, and deletes the cookie that it came from.
-fn begin(app: &PageContext, query: &str, ticket: &str, stays: bool, deleted: HeaderValue) -> Response {
+fn begin_enrolment(app: &PageContext, query: &str, ticket: &str, stays: bool, deleted: HeaderValue) -> Response {
     let value = Zeroizing::new(format!("{ticket}{}", if stays { STAY_SIGNED_IN_SUFFIX } else { "" }));
     let mut response = see_other(&app.site().at(&format!("{PAGE}?{query}")));
     let cookie = app.set_cookie(&app.cookie_name(COOKIE), &value, "Strict", ENROLMENT_TTL_MS / 1000);
@@ -163,7 +165,7 @@ pub(in crate::http) async fn after_first_factor(
     let ticket = visitor.own_cookie(TICKET_COOKIE)?;
     let deleted = app.set_cookie(&app.cookie_name(TICKET_COOKIE), "", "Strict", 0);
     let is_enrolment = visitor.is_enrolment_ticket(&ticket).await;
-    is_enrolment.then(|| begin(app, query, &ticket, visitor.ticked_before(), deleted))
+    is_enrolment.then(|| begin_enrolment(app, query, &ticket, visitor.chose_stay_signed_in(), deleted))
 }
 
 /// Begins the enrolment of a user who signed in shortly before a policy began to apply to them, such as its author.
@@ -172,13 +174,13 @@ pub(in crate::http) async fn after_session(
     visitor: SignInContext<'_>,
     query: &str,
 ) -> Option<Response> {
-    let question = ResumeEnrolment(OpenSession { cookie: cookie_of(app, visitor.headers)? });
-    let ticket = app.ask(visitor.actor(), question, None).await.ok()?.0.ok()?;
-    Some(begin(app, query, &ticket.0, false, session_cookie(app, "", Some(0))))
+    let question = ResumeEnrolment(OpenSession { cookie: read_session_cookie(app, visitor.headers)? });
+    let ticket = app.execute(visitor.actor(), question, None).await.ok()?.0.ok()?;
+    Some(begin_enrolment(app, query, &ticket.0, false, session_cookie(app, "", Some(0))))
 }
 
 /// Deletes the ticket of an unfinished enrolment, because another user may be about to sign in.
-pub(in crate::http) fn forget(app: &PageContext, visitor: SignInContext<'_>) -> Option<HeaderValue> {
+pub(in crate::http) fn clear_ticket_cookie(app: &PageContext, visitor: SignInContext<'_>) -> Option<HeaderValue> {
     visitor.own_cookie(COOKIE).map(|_| app.set_cookie(&app.cookie_name(COOKIE), "", "Strict", 0))
 }
 
@@ -193,9 +195,9 @@ async fn open_link(
     let value = value.trim_matches(|char: char| !char.is_ascii_alphanumeric() && char != '-' && char != '_');
     let question = ReadEnrolmentLink { link: Zeroizing::new(value.to_owned()) };
     let actor = SignInContext::in_browser(&app, peer.ip(), &headers).actor();
-    let user = match app.ask(actor.clone(), question, None).await {
+    let user = match app.execute(actor.clone(), question, None).await {
         Ok((Ok(user), _)) => user,
-        Ok((Err(fault), _)) => return link::refuse(&app, actor, value, &fault).await,
+        Ok((Err(fault), _)) => return link::reject_link(&app, actor, value, &fault).await,
         Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
     };
     let mut response = render(&LinkPage { site: app.site(), user: &user });
@@ -205,20 +207,20 @@ async fn open_link(
     response
 }
 
-async fn show(
+async fn show_page(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let request = or_account(&query);
+    let request = query_or_account(&query);
     match Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await {
         Ok(Enrollee { user, needs_link, .. }) => {
             let status = if needs_link { StatusCode::FORBIDDEN } else { StatusCode::OK };
             (status, render(&EnrolmentPage { site: app.site(), user: &user, request, needs_link })).into_response()
         }
-        Err(error) => refuse(&app, request, &error),
+        Err(error) => failure_response(&app, request, &error),
     }
 }
 
@@ -230,13 +232,13 @@ async fn begin_authenticator(
     request: Request,
 ) -> Result<Response, Response> {
     let form = read_form(request).await.map_err(IntoResponse::into_response)?;
-    let request = request_of(&form);
+    let request = pending_request(&form);
     let app = app.for_request(request);
     let Enrollee { visitor, proof, user, .. } =
-        Enrollee::of_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
-    let started = match app.ask(visitor.actor(), BeginAuthenticatorEnrolment(proof), None).await {
+        Enrollee::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let started = match app.execute(visitor.actor(), BeginAuthenticatorEnrolment(proof), None).await {
         Ok((Ok(started), _)) => started,
-        Ok((Err(fault), _)) => return Err(refuse(&app, request, &fault.into())),
+        Ok((Err(fault), _)) => return Err(failure_response(&app, request, &fault.into())),
         Err(unavailable) => return Err(unavailable_page(&app, &unavailable.to_string())),
     };
     let (site, user, hidden) = (app.site(), user.as_str(), started.hidden.as_str());
@@ -252,9 +254,9 @@ async fn confirm_authenticator(
     request: Request,
 ) -> Result<Response, Response> {
     let form = read_form(request).await.map_err(IntoResponse::into_response)?;
-    let (request, hidden) = (request_of(&form), form.get("hidden").unwrap_or_default());
+    let (request, hidden) = (pending_request(&form), form.get("hidden").unwrap_or_default());
     let app = app.for_request(request);
-    let enrollee = Enrollee::of_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let enrollee = Enrollee::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
     let code = form.get("code").unwrap_or_default().to_owned();
     let factor = FirstFactor::Authenticator { hidden: Zeroizing::new(hidden.to_owned()), code };
     match enrollee.enrol(factor, request).await {
@@ -266,7 +268,7 @@ async fn confirm_authenticator(
             let page = AuthenticatorPage { site, user, start: None, hidden, request, is_enrolment: true, problem };
             Err((StatusCode::BAD_REQUEST, render(&page)).into_response())
         }
-        Err(error) => Err(refuse(&app, request, &error)),
+        Err(error) => Err(failure_response(&app, request, &error)),
     }
 }
 
@@ -281,7 +283,7 @@ async fn begin_passkey(
     let Enrollee { visitor, proof, user, .. } =
         Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
     shown_user::check_query(query.as_deref(), &user)?;
-    let options = app.ask(visitor.actor(), BeginPasskeyEnrolment(proof), None).await?.0?;
+    let options = app.execute(visitor.actor(), BeginPasskeyEnrolment(proof), None).await?.0?;
     let mut response = axum::Json(options).into_response();
     no_store(response.headers_mut());
     Ok(response)

@@ -1,4 +1,4 @@
-//! A form of the account pages, with the signed-in user whom it acts on.
+//! Extracts a form that was submitted from the account pages, together with the signed-in user.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl FromRequest<Arc<App>> for AccountForm {
         let body = read::body(body, MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
         let form = Form::parse(&body);
         let form = form.map_err(|error| ApiError::new(400, "invalid", error.description).into_response())?;
-        match shown_user::refusal(&person.app, form.get(shown_user::FIELD), &person.session.user) {
+        match shown_user::mismatch_page(&person.app, form.get(shown_user::FIELD), &person.session.user) {
             Some(refusal) => Err(refusal),
             None => Ok(AccountForm(person, form)),
         }

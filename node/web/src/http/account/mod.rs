@@ -65,7 +65,7 @@ use crate::i18n::{SafeHtml, Texts};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/account", get(show))
+        .route("/ui/account", get(show_page))
         .merge(profile::routes())
         .merge(app_passwords::routes())
         .route("/ui/account/sign-out", post(sign_out_everywhere))
@@ -100,7 +100,8 @@ struct AccountPage<'a> {
     problem: Option<SafeHtml<'a>>,
     /// The name of the page section whose form is open.
     open: &'a str,
-    /// Whether the sign-in is recent, and had a second factor if the person has one. Only then may they change how they sign in.
+    /// Whether the sign-in is recent, and used a second factor if the user has one. Only then may they change their
+    /// sign-in methods.
     may_change: bool,
     since: SafeHtml<'a>,
     until: SafeHtml<'a>,
@@ -113,7 +114,7 @@ struct AccountPage<'a> {
     /// Whether passkeys are the user's only sign-in method.
     is_passkey_only: bool,
     password_changed: Option<SafeHtml<'a>>,
-    /// Whether the password is that of the organisation's directory, where people also change it.
+    /// Whether the password is managed in the organisation's directory, where users also change it.
     has_directory_password: bool,
     min_password_chars: usize,
     has_app: bool,
@@ -121,9 +122,9 @@ struct AccountPage<'a> {
     is_required: bool,
     /// The number of remaining recovery codes, or `None` without a second factor.
     codes_left: Option<usize>,
-    /// Other providers at which people may sign in.
+    /// The upstream providers at which users may sign in.
     upstreams: Vec<&'a Upstream>,
-    /// The accounts at other providers with which this person signs in.
+    /// The upstream accounts with which this user signs in.
     accounts: Vec<UpstreamAccountRow<'a>>,
 }
 
@@ -135,7 +136,7 @@ pub(super) struct UpstreamAccountRow<'a> {
     pub(super) added: SafeHtml<'a>,
 }
 
-/// A browser in which the person is signed in.
+/// A browser in which the user is signed in.
 pub(super) struct SessionRow<'a> {
     pub(super) id: String,
     pub(super) browser: SafeHtml<'a>,
@@ -168,7 +169,8 @@ struct AuthenticatorPage<'a> {
     user: &'a str,
     start: Option<AuthenticatorSecret>,
     hidden: &'a str,
-    /// The authorization request of an app that requires a second factor, with which the person goes on afterwards. Empty if no app sent them.
+    /// The authorization request of an app that requires a second factor, with which the user continues afterwards.
+    /// Empty if no app sent them.
     request: &'a str,
     /// Whether the user has an enrolment ticket instead of a session.
     is_enrolment: bool,
@@ -239,22 +241,22 @@ impl AccountOwner {
         }
     }
 
-    /// Changes how the person signs in, and writes a refusal to the audit log.
-    async fn apply<Q, T>(&self, question: Q) -> Result<T, ApiError>
+    /// Changes the user's sign-in methods, and writes a refusal to the audit log.
+    async fn apply<Q, T>(&self, request: Q) -> Result<T, ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        Ok(self.apply_if(Vec::new(), question).await?.0)
+        Ok(self.apply_if(Vec::new(), request).await?.0)
     }
 
-    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, question: Q) -> Result<(T, Receipt), ApiError>
+    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, request: Q) -> Result<(T, Receipt), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
         let actor = Actor::User(self.session.user.clone());
         let (answer, receipt) = self
             .app
-            .change_own_account(&self.session.user, Conditional(preconditions, question), Some(brief_wait()))
+            .change_own_account(&self.session.user, Conditional(preconditions, request), Some(brief_wait()))
             .await?;
         let answer = answer?;
         if let Err(fault) = &answer {
@@ -263,25 +265,27 @@ impl AccountOwner {
         Ok((answer?, receipt))
     }
 
-    /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
-    async fn change<Q, T>(&self, question: Q) -> Result<(T, Cookies), ApiError>
+    /// Changes the user's sign-in methods. That ends all their sessions, so the response sets new cookies for this
+    /// browser.
+    async fn change<Q, T>(&self, request: Q) -> Result<(T, Cookies), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        let (answer, receipt) = self.apply_if(Vec::new(), question).await?;
+        let (answer, receipt) = self.apply_if(Vec::new(), request).await?;
         let actor = Actor::User(self.session.user.clone());
         self.app.notify_user_logout(&self.session.user);
-        let next = self.app.ask(actor, ReissueSession { session: self.session.clone(), receipt }, None).await?.0?;
+        let next =
+            self.app.execute(actor, ReissueSession { session: self.session.clone(), receipt }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
-        let mut cookies = Cookies::of_session(&self.app, &next.cookie, left_s);
+        let mut cookies = Cookies::for_session(&self.app, &next.cookie, left_s);
         cookies.remember_browser(&self.app, &self.session.user).await?;
         Ok((answer, cookies))
     }
 
     /// Makes a change, and shows the account again with what was done. A user who is on the way to an app returns to the
     /// list of their sign-in methods instead, which leads on to the app.
-    async fn change_and_show<Q>(&self, question: Q, form: &Form, done: &str) -> Response
+    async fn change_and_show<Q>(&self, request: Q, form: &Form, done: &str) -> Response
     where
         Q: Question<Answer = Result<(), AccountFault>>,
     {
@@ -289,7 +293,7 @@ impl AccountOwner {
             Some(onward) => sign_in_methods::redirect(&self.app, Some(onward)),
             None => see_other(&format!("{}/ui/account?done={done}", self.app.site().root)),
         };
-        match self.change(question).await {
+        match self.change(request).await {
             Ok(((), cookie)) => with_cookies(next, cookie),
             Err(error) => self.refuse(&error),
         }
@@ -312,10 +316,14 @@ impl AccountOwner {
     }
 
     fn page(&self, query: &str, problem: Option<SafeHtml<'_>>) -> Response {
-        self.page_with(query, problem, ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user))
+        self.render_page_with(
+            query,
+            problem,
+            ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user),
+        )
     }
 
-    fn page_with(&self, query: &str, problem: Option<SafeHtml<'_>>, section: ProfileSection<'_>) -> Response {
+    fn render_page_with(&self, query: &str, problem: Option<SafeHtml<'_>>, section: ProfileSection<'_>) -> Response {
         let (view, now, text) = (self.app.handle.view(), self.app.now(), &*self.app.text);
         let Session { user, authenticated, expires, .. } = &self.session;
         let profile = view.user(user).map(|user| user.profile.clone()).unwrap_or_default();
@@ -335,14 +343,14 @@ impl AccountOwner {
             email: profile.email,
             profile: section,
             is_admin: view.is_admin(user),
-            done: value("done").and_then(|what| confirmation(&self.app, what)),
+            done: value("done").and_then(|what| success_message(&self.app, what)),
             problem,
             open: value("open").unwrap_or_default(),
             may_change: self.session.may_change(&view, now),
             since: time_element(text, *authenticated),
             until: time_element(text, *expires),
             sessions: self.sessions(&view, now),
-            apps: apps(text, &view, user, now),
+            apps: authorized_app_rows(text, &view, user, now),
             app_passwords: AppPasswordSection::of(&self.app, &view, &self.session),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             usable_passkeys: view.usable_passkeys(user).len(),
@@ -350,7 +358,7 @@ impl AccountOwner {
             password_changed: credential.map(|credential| date_element(text, credential.changed)),
             has_directory_password: credential.is_some_and(Credential::is_in_directory),
             upstreams: view.upstreams().collect(),
-            accounts: accounts(text, &view, user),
+            accounts: upstream_account_rows(text, &view, user),
             min_password_chars: view.min_password_chars(),
             has_app: view.authenticator(user).is_some(),
             is_required: view.requires_two_factors(user),
@@ -361,7 +369,7 @@ impl AccountOwner {
         })
     }
 
-    /// The person's sessions. This browser's session comes first, even if the stored list lacks it.
+    /// The user's sessions. This browser's session comes first, even if the stored list lacks it.
     fn sessions(&self, view: &View, now: Wall) -> Vec<SessionRow<'_>> {
         let (text, own) = (&*self.app.text, &self.session);
         let mut listed = view.sessions_of(&own.user, now);
@@ -384,8 +392,8 @@ pub(super) fn session_row<'a>(text: &'a Texts, session: &ListedSession, own: &Se
     }
 }
 
-/// The accounts at other providers with which a person signs in.
-pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<UpstreamAccountRow<'a>> {
+/// The upstream accounts with which a user signs in.
+pub(super) fn upstream_account_rows<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<UpstreamAccountRow<'a>> {
     let provider = |issuer: &str| {
         let known = view.upstreams().find(|upstream| upstream.account_issuer() == issuer);
         known.map_or(issuer, Upstream::label).to_owned()
@@ -400,7 +408,12 @@ pub(super) fn accounts<'a>(text: &'a Texts, view: &View, user: &str) -> Vec<Upst
 }
 
 /// The apps that have access to an account, each with its scopes in words.
-pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AuthorizedAppRow<'a>> {
+pub(super) fn authorized_app_rows<'a>(
+    text: &'a Texts,
+    view: &View,
+    user: &str,
+    now: Wall,
+) -> Vec<AuthorizedAppRow<'a>> {
     let may = |scope: &String| {
         let description = view.get::<Scope>(scope).map(|scope| scope.description.as_str()).unwrap_or_default();
         describe_scope(text, scope, description).0
@@ -418,24 +431,24 @@ pub(super) fn apps<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> V
 }
 
 /// The confirmation for the parameter `done` in the address of the page.
-fn confirmation<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>> {
+fn success_message<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>> {
     let text = &app.text;
     Some(match what {
         "password" => text.password.changed(),
-        "app" => and_signed_out(text, text.second_steps.app_is_on()),
-        "second-step" => and_signed_out(text, text.second_steps.is_off()),
+        "app" => with_sign_out_notice(text, text.second_steps.app_is_on()),
+        "second-step" => with_sign_out_notice(text, text.second_steps.is_off()),
         "passkey" => text.passkeys.added(),
         "session-ended" => text.sessions.ended(),
         "app-removed" => text.apps.removed(),
         "app-password-revoked" => text.app_passwords.revoked(),
-        "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
-        "account-removed" => and_signed_out(text, text.upstreams.removed()),
-        _ => return profile::confirmation(text, what),
+        "passkey-removed" => with_sign_out_notice(text, text.passkeys.removed()),
+        "account-removed" => with_sign_out_notice(text, text.upstreams.removed()),
+        _ => return profile::success_message(text, what),
     })
 }
 
 /// The confirmation of a change that also ended the user's other sessions.
-fn and_signed_out(text: &Texts, done: SafeHtml<'_>) -> SafeHtml<'static> {
+fn with_sign_out_notice(text: &Texts, done: SafeHtml<'_>) -> SafeHtml<'static> {
     SafeHtml::join([done, text.account.sessions_ended()], " ")
 }
 
@@ -444,7 +457,7 @@ fn sign_in_again(app: &PageContext) -> Response {
 }
 
 fn with_cookies(mut response: Response, cookies: Cookies) -> Response {
-    cookies.set(response.headers_mut());
+    cookies.append_to(response.headers_mut());
     response
 }
 
@@ -465,7 +478,7 @@ pub(super) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'_> {
 
 /// Such as `6 Nov 2026`.
 pub(super) fn format_date(text: &Texts, at: Wall) -> SafeHtml<'_> {
-    let (date, text) = (date::utc(at), &text.dates);
+    let (date, text) = (date::to_utc(at), &text.dates);
     let month = match date.month() {
         Month::January => text.january(),
         Month::February => text.february(),
@@ -483,7 +496,7 @@ pub(super) fn format_date(text: &Texts, at: Wall) -> SafeHtml<'_> {
     text.day(date.day().to_string(), month, date.year().to_string())
 }
 
-async fn show(
+async fn show_page(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
@@ -495,8 +508,8 @@ async fn show(
 async fn sign_out_everywhere(
     AccountForm(AccountOwner { app, session, .. }, _): AccountForm,
 ) -> Result<Response, EarlyResponse> {
-    let question = EndSessions { user: session.user.clone() };
-    match app.revoke_own_access(&session.user, question).await {
+    let request = EndSessions { user: session.user.clone() };
+    match app.revoke_own_access(&session.user, request).await {
         Ok((Ok(()), _)) => {
             app.notify_user_logout(&session.user);
             Ok(finish_sign_out(&app, Some(session), None).await)
@@ -511,8 +524,8 @@ async fn end_session(AccountForm(owner, form): AccountForm) -> Result<Response, 
     let (app, user) = (&owner.app, &owner.session.user);
     let over = || owner.show_error(app.text.sessions.already_over());
     let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
-    let question = EndListedSession { user: user.clone(), sid };
-    match app.revoke_own_access(user, question).await {
+    let request = EndListedSession { user: user.clone(), sid };
+    match app.revoke_own_access(user, request).await {
         Ok((Ok(()), _)) => {
             app.notify_logout(sid);
             Ok(see_other(&format!("{}/ui/account?done=session-ended", app.site().root)))
@@ -526,9 +539,9 @@ async fn end_session(AccountForm(owner, form): AccountForm) -> Result<Response, 
 async fn remove_app(
     AccountForm(AccountOwner { app, session, .. }, form): AccountForm,
 ) -> Result<Response, EarlyResponse> {
-    let question =
+    let request =
         RevokeConsent { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
-    match app.revoke_own_access(&session.user, question).await {
+    match app.revoke_own_access(&session.user, request).await {
         Ok(_) => Ok(see_other(&format!("{}/ui/account?done=app-removed", app.site().root))),
         Err(unavailable) => Err(unavailable_page(&app, &unavailable.to_string())),
     }
@@ -536,12 +549,12 @@ async fn remove_app(
 
 async fn change_password(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
-    let refused = || owner.show_error(new_password::refusal(&owner.app, &owner.session.user, &password));
+    let refused = || owner.show_error(new_password::rejection_message(&owner.app, &owner.session.user, &password));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
-    let question = ChangePassword { session: owner.session.clone(), password: password.clone() };
-    match owner.change(question).await {
+    let request = ChangePassword { session: owner.session.clone(), password: password.clone() };
+    match owner.change(request).await {
         Ok(((), cookie)) => {
             Ok(with_cookies(see_other(&format!("{}/ui/account?done=password", owner.app.site().root)), cookie))
         }
@@ -550,11 +563,11 @@ async fn change_password(AccountForm(owner, form): AccountForm) -> Result<Respon
     }
 }
 
-/// Shows the secret for an authenticator app. Nothing is turned on before the person enters a code from it.
+/// Shows the secret for an authenticator app. Nothing is enabled until the user enters a code from it.
 async fn set_up_authenticator(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let request = form.get("request").unwrap_or_default();
     let (app, session) = (&owner.app, owner.session.clone());
-    let answer = app.ask(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
+    let answer = app.execute(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
     let started = match answer {
         Ok((Ok(started), _)) => started,
         Ok((Err(AccountFault::SignInAgain), _)) if !request.is_empty() => {
@@ -574,7 +587,7 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
     let code = form.get("code").unwrap_or_default().to_owned();
     let question = ConfirmAuthenticator { session: owner.session.clone(), hidden: hidden.clone(), code };
     let (site, request) = (owner.app.site(), form.get("request").unwrap_or_default());
-    let next = after_factor(&site, request);
+    let next = url_after_setup(&site, request);
     match owner.change(question).await {
         Ok((codes, cookie)) if codes.is_empty() && request.is_empty() => {
             Ok(with_cookies(see_other(&format!("{next}?done=app")), cookie))
@@ -582,7 +595,7 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
         Ok((codes, cookie)) if codes.is_empty() => {
             let text = &owner.app.text;
             Ok(with_cookies(
-                continue_to(&owner.app, and_signed_out(text, text.second_steps.app_is_on()), next),
+                continue_to(&owner.app, with_sign_out_notice(text, text.second_steps.app_is_on()), next),
                 cookie,
             ))
         }
@@ -604,8 +617,9 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
     }
 }
 
-/// The address at which people go on after they set up a second factor: the request of the app that requires one, or else the account page.
-fn after_factor(site: &Site, request: &str) -> String {
+/// The URL at which users continue after they set up a second factor: the request of the app that requires one, or
+/// else the account page.
+fn url_after_setup(site: &Site, request: &str) -> String {
     match request {
         "" => site.at("/ui/account"),
         request => site.at(&format!("/authorize?{request}")),
@@ -622,13 +636,13 @@ async fn create_recovery_codes(AccountForm(owner, form): AccountForm) -> Result<
         _ => owner.refuse(&error),
     })?;
     let site = owner.app.site();
-    let next = after_factor(&site, request);
+    let next = url_after_setup(&site, request);
     Ok(with_cookies(render(&RecoveryCodesPage { site, codes, next }), cookie))
 }
 
 async fn disable_second_factor(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
-    let question = DisableSecondFactor { session: owner.session.clone() };
-    Ok(owner.change_and_show(question, &form, "second-step").await)
+    let request = DisableSecondFactor { session: owner.session.clone() };
+    Ok(owner.change_and_show(request, &form, "second-step").await)
 }
 
 /// Options for `navigator.credentials.create()`.
@@ -638,7 +652,8 @@ async fn passkey_options(
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     shown_user::check_query(query.as_deref(), &session.user)?;
-    let options = app.ask(Actor::User(session.user.clone()), BeginPasskeyRegistration { session }, None).await?.0?;
+    let options =
+        app.execute(Actor::User(session.user.clone()), BeginPasskeyRegistration { session }, None).await?.0?;
     let mut response = axum::Json(options).into_response();
     no_store(response.headers_mut());
     Ok(response)
@@ -661,8 +676,8 @@ async fn add_passkey(
 ) -> Result<Response, ApiError> {
     shown_user::check_query(query.as_deref(), &session.user)?;
     let owner = AccountOwner { place: app.source_of(peer.ip(), &headers), app, session };
-    let question = AddPasskey { session: owner.session.clone(), name, answer: credential };
-    owner.apply(question).await?;
+    let request = AddPasskey { session: owner.session.clone(), name, answer: credential };
+    owner.apply(request).await?;
     let next = format!("{}/ui/account?done=passkey", owner.app.site().root);
     let mut response = axum::Json(json!({ "next": next })).into_response();
     no_store(response.headers_mut());
@@ -671,13 +686,13 @@ async fn add_passkey(
 
 async fn remove_passkey(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let credential = URL_SAFE_NO_PAD.decode(form.get("remove").unwrap_or_default()).unwrap_or_default();
-    let question = RemovePasskey { session: owner.session.clone(), credential };
-    Ok(owner.change_and_show(question, &form, "passkey-removed").await)
+    let request = RemovePasskey { session: owner.session.clone(), credential };
+    Ok(owner.change_and_show(request, &form, "passkey-removed").await)
 }
 
-/// Removes an account at another provider from the ways in which the person signs in.
+/// Unlinks an upstream account from the user's sign-in methods.
 async fn remove_account(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let account = form.get("remove").unwrap_or_default().to_owned();
-    let question = UnlinkUpstream { session: owner.session.clone(), account };
-    Ok(owner.change_and_show(question, &form, "account-removed").await)
+    let request = UnlinkUpstream { session: owner.session.clone(), account };
+    Ok(owner.change_and_show(request, &form, "account-removed").await)
 }

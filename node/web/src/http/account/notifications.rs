@@ -16,15 +16,16 @@ impl Responder {
     pub async fn keep_notifying_users(self) {
         let app = self.app;
         while let Some(CredentialNotice { user, address, events }) = app.handle.next_notice().await {
-            if !app.mailer.is_there() || !is_email_address(&address) {
+            if !app.mailer.is_configured() || !is_email_address(&address) {
                 continue;
             }
-            if !app.notifications.allows(user.clone(), REFILL_MS, app.clock.now().tick) {
+            if !app.notifications.try_acquire(user.clone(), REFILL_MS, app.clock.now().tick) {
                 tracing::warn!(user, "security notification not sent: the user has received too many");
                 continue;
             }
-            let mail = app.compose(Recipient { user, email: address }, "", &MailKind::CredentialsChanged(&events));
-            app.mailer.notify(mail).await;
+            let mail =
+                app.compose_mail(Recipient { user, email: address }, "", &MailKind::CredentialsChanged(&events));
+            app.mailer.queue_notification(mail).await;
         }
     }
 }

@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 use super::form::AccountForm;
 use super::{AccountOwner, EarlyResponse, time_element};
 use crate::http::ApiError;
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::login::session::SameOrigin;
 use crate::http::middleware::read::{self, FormFields, PathParams, brief_wait};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -44,7 +44,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/account/email", post(request_change))
         .route("/ui/account/email/cancel", post(cancel_change))
         .route("/ui/confirm-email/{link}", get(show_link))
-        .route("/ui/confirm-email", post(confirm))
+        .route("/ui/confirm-email", post(confirm_email))
 }
 
 /// The values of `templates/account/profile.html`.
@@ -77,16 +77,16 @@ impl<'a> ProfileSection<'a> {
         };
         ProfileSection {
             display_name: profile.and_then(|profile| profile.name.clone()).unwrap_or_default(),
-            basis: name_snapshot(view, user).unwrap_or_default().basis(),
+            basis: name_snapshot(view, user).unwrap_or_default().baseline(),
             is_verified,
             allows_name_change: view.allows_name_change(),
             allows_email_change: view.allows_email_change(),
-            email_action: email_action.filter(|_| app.mailer.is_there()),
+            email_action: email_action.filter(|_| app.mailer.is_configured()),
             managed: view.profile_source(user).map(|source| match source {
                 ProfileSource::Directory => text.in_directory(),
                 ProfileSource::Provider(provider) => text.at_provider(provider.label()),
             }),
-            has_mail: app.mailer.is_there(),
+            has_mail: app.mailer.is_configured(),
             pending: pending.map(|change| text.pending(&change.address, time_element(&app.text, change.expires))),
         }
     }
@@ -108,7 +108,7 @@ struct ConfirmedPage<'a> {
 }
 
 /// The confirmation for the parameter `done` of the account page.
-pub(super) fn confirmation<'a>(text: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
+pub(super) fn success_message<'a>(text: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
     match what {
         "name" => Some(text.own_profile.name_saved()),
         "email-sent" => Some(text.own_profile.sent()),
@@ -123,7 +123,7 @@ impl AccountOwner {
     }
 
     /// Shows the account page with a problem, and with this form open.
-    fn reopen(&self, status: StatusCode, form: &str, problem: SafeHtml<'_>) -> Response {
+    fn show_form_error(&self, status: StatusCode, form: &str, problem: SafeHtml<'_>) -> Response {
         (status, self.page(&format!("open={form}"), Some(problem))).into_response()
     }
 
@@ -131,7 +131,7 @@ impl AccountOwner {
         let Some(problem) = error.problem_of(&[form]) else { return self.refuse(error) };
         let reason = Message { field: None, text: problem.to_owned(), ..Message::clone(&error.reason) };
         let text = &self.app.text;
-        self.reopen(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.localize(&reason)))
+        self.show_form_error(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.localize(&reason)))
     }
 }
 
@@ -139,65 +139,65 @@ fn name_snapshot(view: &View, user: &str) -> Option<Snapshot> {
     Some(Snapshot::default().text("name", view.user(user)?.profile.name.as_deref().unwrap_or_default()))
 }
 
-async fn set_name(AccountForm(person, sent): AccountForm) -> Response {
-    let (mut form, user) = (FormFields::default(), &person.session.user);
+async fn set_name(AccountForm(owner, sent): AccountForm) -> Response {
+    let (mut form, user) = (FormFields::default(), &owner.session.user);
     for name in ["name", edit_form::FIELD] {
         form.set(name, sent.get(name));
     }
-    let (object, save) = (EditTarget::User(user.clone()), |edit| save_name(&person, edit));
-    edit_form::submit(&person.app, &form, object, |view| name_snapshot(view, user), save).await
+    let (object, save) = (EditTarget::User(user.clone()), |edit| save_name(&owner, edit));
+    edit_form::submit(&owner.app, &form, object, |view| name_snapshot(view, user), save).await
 }
 
-async fn save_name(person: &AccountOwner, edit: Arc<Edit>) -> Response {
+async fn save_name(owner: &AccountOwner, edit: Arc<SaveAttempt>) -> Response {
     let display_name = edit.form.get("name").unwrap_or_default().to_owned();
-    let question = SetDisplayName { session: person.session.clone(), name: display_name.clone() };
-    match edit.commit(|precondition| person.apply_if(vec![precondition], question)).await {
-        Ok(_) => person.show_done("name"),
+    let question = SetDisplayName { session: owner.session.clone(), name: display_name.clone() };
+    match edit.commit(|precondition| owner.apply_if(vec![precondition], question)).await {
+        Ok(_) => owner.show_done("name"),
         Err(error) if error.status == 409 => {
-            let stored = ProfileSection::of(&person.app, &edit.view, &person.session.user);
+            let stored = ProfileSection::of(&owner.app, &edit.view, &owner.session.user);
             let section = ProfileSection { display_name, basis: edit.basis.clone(), ..stored };
-            (StatusCode::CONFLICT, person.page_with("open=name", None, section)).into_response()
+            (StatusCode::CONFLICT, owner.render_page_with("open=name", None, section)).into_response()
         }
-        Err(error) => person.refuse_field("name", &error),
+        Err(error) => owner.refuse_field("name", &error),
     }
 }
 
-async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, EarlyResponse> {
-    let (app, user, text) = (&person.app, &person.session.user, &person.app.text.own_profile);
+async fn request_change(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+    let (app, user, text) = (&owner.app, &owner.session.user, &owner.app.text.own_profile);
     let address = form.get("email").unwrap_or_default().trim().to_owned();
     // Without a fresh sign-in, the core refuses the request whatever else is wrong with it.
-    if person.session.may_change(&app.handle.view(), app.now()) {
-        if !app.mailer.is_there() {
-            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.no_mail()));
+    if owner.session.may_change(&app.handle.view(), app.now()) {
+        if !app.mailer.is_configured() {
+            return Err(owner.show_form_error(StatusCode::BAD_REQUEST, "email", text.no_mail()));
         }
         if !is_email_address(&address) {
-            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.wrong_address()));
+            return Err(owner.show_form_error(StatusCode::BAD_REQUEST, "email", text.wrong_address()));
         }
     }
-    let refill_ms = CONFIRMATION_REFILL_MS * app.nodes();
-    if !app.email_confirmations.allows(user.clone(), refill_ms, app.clock.now().tick) {
+    let refill_ms = CONFIRMATION_REFILL_MS * app.node_count();
+    if !app.email_confirmations.try_acquire(user.clone(), refill_ms, app.clock.now().tick) {
         let why = "too many email confirmation links were requested for this user";
-        app.note_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), why);
-        return Err(person.reopen(StatusCode::TOO_MANY_REQUESTS, "email", text.too_many()));
+        app.audit_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), why);
+        return Err(owner.show_form_error(StatusCode::TOO_MANY_REQUESTS, "email", text.too_many()));
     }
-    let requested = person.apply(RequestEmailChange { session: person.session.clone(), address }).await;
+    let requested = owner.apply(RequestEmailChange { session: owner.session.clone(), address }).await;
     let EmailConfirmation { address, link } = requested.map_err(|error| {
         app.email_confirmations.refund(user, refill_ms);
-        person.refuse_field("email", &error)
+        owner.refuse_field("email", &error)
     })?;
     let recipient = Recipient { user: user.clone(), email: address };
-    let mail = app.compose(recipient, &app.accepted, &MailKind::ConfirmEmail((&link).into()));
+    let mail = app.compose_mail(recipient, &app.accepted, &MailKind::ConfirmEmail((&link).into()));
     if app.mailer.submit(mail).await.is_err() {
         // The page must not show an address as pending whose link will never arrive.
-        drop(person.apply(CancelEmailChange { session: person.session.clone() }).await);
-        return Err(person.reopen(StatusCode::BAD_GATEWAY, "email", text.not_sent()));
+        drop(owner.apply(CancelEmailChange { session: owner.session.clone() }).await);
+        return Err(owner.show_form_error(StatusCode::BAD_GATEWAY, "email", text.not_sent()));
     }
-    Ok(person.show_done("email-sent"))
+    Ok(owner.show_done("email-sent"))
 }
 
-async fn cancel_change(AccountForm(person, _): AccountForm) -> Result<Response, EarlyResponse> {
-    let cancelled = person.apply(CancelEmailChange { session: person.session.clone() }).await;
-    cancelled.map(|()| person.show_done("email-cancelled")).map_err(|error| person.refuse(&error))
+async fn cancel_change(AccountForm(owner, _): AccountForm) -> Result<Response, EarlyResponse> {
+    let cancelled = owner.apply(CancelEmailChange { session: owner.session.clone() }).await;
+    cancelled.map(|()| owner.show_done("email-cancelled")).map_err(|error| owner.refuse(&error))
 }
 
 fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
@@ -211,7 +211,7 @@ fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
 }
 
 async fn read_link(app: &PageContext, actor: Actor, link: &str) -> Result<EmailLink, EarlyResponse> {
-    let answer = app.ask(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
+    let answer = app.execute(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
     let (read, _) = answer.map_err(|unavailable| unavailable_page(app, &unavailable.to_string()))?;
     read.map_err(|fault| refuse_link(app, fault))
 }
@@ -226,7 +226,7 @@ async fn show_link(
     Ok(render(&ConfirmPage { site: app.site(), link: &link, change: &change }))
 }
 
-async fn confirm(
+async fn confirm_email(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
@@ -236,16 +236,22 @@ async fn confirm(
     let link = Zeroizing::new(form.get("link").unwrap_or_default().to_owned());
     let actor = Actor::Anonymous(peer.ip().to_string());
     let user = read_link(&app, actor.clone(), &link).await?.user;
-    let answer = app.ask(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_wait())).await;
+    let answer =
+        app.execute(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_wait())).await;
     let (confirmed, _) = answer.map_err(|unavailable| unavailable_page(&app, &unavailable.to_string()))?;
     let change = confirmed.map_err(|fault| {
-        app.note_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
+        app.audit_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
         refuse_link(&app, fault)
     })?;
-    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_there() && is_email_address(email)) {
+    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_configured() && is_email_address(email))
+    {
         // An unverified address may belong to a stranger.
         let address = if change.was_verified { change.address.clone() } else { mask_address(&change.address) };
-        app.mailer.post(app.compose(Recipient { user, email }, &app.accepted, &MailKind::EmailChanged(&address)));
+        app.mailer.send_in_background(app.compose_mail(
+            Recipient { user, email },
+            &app.accepted,
+            &MailKind::EmailChanged(&address),
+        ));
     }
     Ok(render(&ConfirmedPage { site: app.site(), change: &change }))
 }

@@ -1,4 +1,5 @@
-//! Limits the replicated audit entries that users cause with changes to their own accounts. Only age deletes those.
+//! Rate limits users' changes to their own accounts, because each creates a replicated audit entry that is deleted
+//! only when it expires.
 
 use symbolon_core::login::{CancelEmailChange, RemovePasskey, UnlinkUpstream};
 use symbolon_core::request::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
@@ -24,10 +25,10 @@ impl App {
         let (actor, is_counted) = (Actor::User(user.to_owned()), !REMOVALS.contains(&Q::NAME));
         if is_counted && !self.allows_account_change(user) {
             let why = "too many changes to this account: try again later";
-            self.note_refusal(&actor, Q::NAME, user.to_owned(), why);
+            self.audit_refusal(&actor, Q::NAME, user.to_owned(), why);
             return Err(ApiError::new(429, "too_many_requests", why));
         }
-        let (answer, receipt) = self.ask(actor, question, concern).await?;
+        let (answer, receipt) = self.execute(actor, question, concern).await?;
         if is_counted && !receipt.changed {
             self.refund_account_change(user);
         }
@@ -42,7 +43,8 @@ impl App {
         question: Q,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         let (actor, is_routine) = (Actor::User(user.to_owned()), !self.allows_account_change(user));
-        let (answer, receipt) = self.ask_any(actor, Box::new(question), Some(brief_wait()), is_routine).await?;
+        let (answer, receipt) =
+            self.execute_erased(actor, Box::new(question), Some(brief_wait()), is_routine).await?;
         if !is_routine && !receipt.changed {
             self.refund_account_change(user);
         }
@@ -50,10 +52,10 @@ impl App {
     }
 
     fn allows_account_change(&self, user: &str) -> bool {
-        self.account_changes.allows(user.to_owned(), REFILL_MS * self.nodes(), self.clock.now().tick)
+        self.account_changes.try_acquire(user.to_owned(), REFILL_MS * self.node_count(), self.clock.now().tick)
     }
 
     fn refund_account_change(&self, user: &str) {
-        self.account_changes.refund(&user.to_owned(), REFILL_MS * self.nodes());
+        self.account_changes.refund(&user.to_owned(), REFILL_MS * self.node_count());
     }
 }

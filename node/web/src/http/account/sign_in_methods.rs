@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::HeaderMap;
 
-use crate::http::account::{AccountOwner, UpstreamAccountRow, accounts, date_element};
+use crate::http::account::{AccountOwner, UpstreamAccountRow, date_element, upstream_account_rows};
 use crate::http::login::pending::{AppLink, ReturnTarget};
 use crate::http::login::sign_in_pages::continue_to;
 use crate::http::middleware::routing::{Routes, get};
@@ -21,12 +21,12 @@ use crate::i18n::SafeHtml;
 const PAGE: &str = "/ui/account/ways-in";
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route(PAGE, get(show))
+    Routes::new().route(PAGE, get(show_page))
 }
 
 /// Redirects to this page.
 pub(in crate::http) fn redirect(app: &PageContext, onward: Option<ReturnTarget>) -> Response {
-    let query = onward.map(|onward| format!("?{}", onward.query())).unwrap_or_default();
+    let query = onward.map(|onward| format!("?{}", onward.to_query())).unwrap_or_default();
     see_other(&app.site().at(&format!("{PAGE}{query}")))
 }
 
@@ -60,7 +60,7 @@ enum CredentialKind {
     Authenticator,
 }
 
-async fn show(
+async fn show_page(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
@@ -74,7 +74,7 @@ async fn show(
         added: date_element(text, key.added),
         id: URL_SAFE_NO_PAD.encode(&key.credential),
     });
-    let accounts = accounts(text, &view, user).into_iter();
+    let accounts = upstream_account_rows(text, &view, user).into_iter();
     let accounts = accounts.map(|UpstreamAccountRow { id, provider, name, added }| CredentialRow {
         kind: CredentialKind::Account(provider),
         name,
@@ -90,7 +90,7 @@ async fn show(
     let ways: Vec<CredentialRow<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
     let (site, query) = (app.site(), query.unwrap_or_default());
     let onward = ReturnTarget::parse(&query);
-    let link = onward.as_ref().and_then(|onward| onward.link(&site, &view, user));
+    let link = onward.as_ref().and_then(|onward| onward.app_link(&site, &view, user));
     Ok(match (link, onward) {
         (None, _) if ways.is_empty() => see_other(&site.at("/ui/account?done=password")),
         // A redirect would still count as part of the password form, which browsers do not let reach the app.

@@ -13,10 +13,10 @@ use symbolon_core::login::IsDirectoryAccountInactive;
 use symbolon_core::request::Actor;
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 
-use super::routing::{Need, Routes, action};
+use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
 use super::{Admin, apply_change};
-use crate::http::middleware::read::{Params, PathParams, Wait};
+use crate::http::middleware::read::{Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 use crate::recipes::roles::missing_groups;
@@ -27,17 +27,21 @@ const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/clients/{id}/access/{user}")
-        .get(explain_access, Need::VIEW, |op| {
+        .get(explain_access, Requirement::VIEW, |op| {
             op.summary("Returns whether a user may access an app, and why.")
                 .errors(&[404])
                 .returns::<AccessVerdict>(200)
         })
         .at("/api/admin/clients/{id}/denied/{user}")
-        .put(deny, Need::CHANGE, action("Denies a user access to an app, regardless of the app's access rule."))
+        .put(
+            deny_user,
+            Requirement::CHANGE,
+            describe_action("Denies a user access to an app, regardless of the app's access rule."),
+        )
         .delete(
             remove_denial,
-            Need::CHANGE,
-            action("Removes a denial, so that the app's access rule applies to the user again."),
+            Requirement::CHANGE,
+            describe_action("Removes a denial, so that the app's access rule applies to the user again."),
         )
 }
 
@@ -53,7 +57,7 @@ pub(in crate::http) struct EffectiveRule {
 /// The effective access rule of an app. A user must satisfy all rules that were set concurrently. In that case
 /// `groups` contains the groups that suffice on their own, and `for_each_of` contains every list, unless `groups` is
 /// equivalent.
-pub(in crate::http) fn rule_of(view: &View, client: &str) -> EffectiveRule {
+pub(in crate::http) fn effective_rule(view: &View, client: &str) -> EffectiveRule {
     let rules = view.app_rules(client);
     let known: Vec<&AppRule> = rules.iter().copied().flatten().collect();
     let mut lists: BTreeSet<BTreeSet<String>> = known.iter().filter_map(|rule| rule.groups.clone()).collect();
@@ -70,11 +74,11 @@ pub(in crate::http) fn rule_of(view: &View, client: &str) -> EffectiveRule {
     EffectiveRule { groups, second_factor, for_each_of, undefined_groups }
 }
 
-async fn deny(
+async fn deny_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((client, user)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     set_denial(&app, admin, client, user, true, wait).await
 }
@@ -83,7 +87,7 @@ async fn remove_denial(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((client, user)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     set_denial(&app, admin, client, user, false, wait).await
 }
@@ -94,7 +98,7 @@ async fn set_denial(
     client: String,
     user: String,
     denied: bool,
-    wait: Wait,
+    wait: WaitParams,
 ) -> Result<Response, ApiError> {
     let by = admin.0.to_string();
     apply_change(app, admin, SetDenial { user: resolve_user(app, user), client, denied, by }, &wait.or_brief()).await
@@ -105,7 +109,7 @@ async fn explain_access(
     admin: Admin,
     PathParams((client, user)): PathParams<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let verdict = app.ask(admin.0, ExplainAccess { user, client }, None).await?.0?;
+    let verdict = app.execute(admin.0, ExplainAccess { user, client }, None).await?.0?;
     let mut response = render(&verdict);
     if let Some(groups) =
         missing_groups(&app.handle.view(), &verdict.user, &verdict.client).filter(|_| response.may_use)
@@ -121,7 +125,7 @@ impl App {
     pub(in crate::http) async fn is_locked_in_directory(&self, actor: Actor, user: &str) -> bool {
         let answer = tokio::time::timeout(
             DIRECTORY_TIMEOUT,
-            self.ask(actor, IsDirectoryAccountInactive { user: user.to_owned() }, None),
+            self.execute(actor, IsDirectoryAccountInactive { user: user.to_owned() }, None),
         )
         .await;
         matches!(answer, Ok(Ok((true, _))))

@@ -15,11 +15,11 @@ use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, action};
+use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
-use super::{Admin, apply_change, change, not_found, with_receipt};
+use super::{Admin, apply_change, commit_change, not_found, with_receipt};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -27,10 +27,10 @@ use crate::http::{ApiError, App};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/tokens")
-        .get(list, Need::VIEW, |op| {
-            op.summary("Lists API tokens, without their secrets.").paged("tokens", response::<ApiTokenInfo>())
+        .get(list, Requirement::VIEW, |op| {
+            op.summary("Lists API tokens, without their secrets.").paginated("tokens", response::<ApiTokenInfo>())
         })
-        .post(create, Need::ISSUE_TOKENS, |op| {
+        .post(create, Requirement::ISSUE_TOKENS, |op| {
             op.summary(
                 "Creates an API token, which is returned only once. Requires a sign-in within the last 15 minutes.",
             )
@@ -39,12 +39,12 @@ pub(super) fn routes() -> Routes {
             .with_receipt(201, response::<CreatedApiToken>())
         })
         .at("/api/admin/tokens/{id}")
-        .get(show, Need::VIEW, |op| {
+        .get(show, Requirement::VIEW, |op| {
             op.summary("Returns an API token's metadata.").errors(&[404]).returns::<ApiTokenInfo>(200)
         })
-        .delete(revoke, Need::CHANGE, action("Revokes an API token."))
+        .delete(revoke, Requirement::CHANGE, describe_action("Revokes an API token."))
         .at("/api/admin/tokens/{id}/owner")
-        .put(transfer, Need::ISSUE_TOKENS, |op| {
+        .put(transfer, Requirement::ISSUE_TOKENS, |op| {
             op.summary("Transfers an API token. Requires a sign-in within the last 15 minutes.")
                 .body::<NewOwner>(json!({ "owner": "ada" }))
                 .errors(&[404])
@@ -68,7 +68,11 @@ fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {
 }
 
 /// Parses a request for a new token.
-pub(in crate::http) fn creation(app: &App, body: NewApiToken, creator: Actor) -> Result<CreateApiToken, Refusal> {
+pub(in crate::http) fn parse_new_token(
+    app: &App,
+    body: NewApiToken,
+    creator: Actor,
+) -> Result<CreateApiToken, Refusal> {
     let NewApiToken { name, role, grants, expires_in, owner } = body;
     let wrong_role = || Refusal::invalid("role", "an API token's role must be admin, help-desk or read-only");
     let wrong_grant = || Refusal::invalid("grants", "an API token's grants are nodes, settings and administrators");
@@ -99,11 +103,11 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams)
 async fn create(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(body): Json<NewApiToken>,
 ) -> Result<Response, ApiError> {
-    let question = creation(&app, body, admin.0.clone())?;
-    let (created, receipt) = change(&app, admin, question, &wait.or_brief()).await?;
+    let question = parse_new_token(&app, body, admin.0.clone())?;
+    let (created, receipt) = commit_change(&app, admin, question, &wait.or_brief()).await?;
     let info = render(&app.handle.view(), &created.id, app.now()).ok_or(LoginFault::NotReady)?;
     let body = CreatedApiToken { token: created.token, info };
     let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
@@ -115,7 +119,7 @@ async fn revoke(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, RevokeApiToken { id }, &wait.or_brief()).await
 }
@@ -124,7 +128,7 @@ async fn transfer(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(NewOwner { owner }): Json<NewOwner>,
 ) -> Result<Response, ApiError> {
     let question = TransferApiToken { id, owner: resolve_user(&app, owner), by: admin.0.clone() };

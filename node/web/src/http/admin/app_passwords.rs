@@ -9,17 +9,17 @@ use symbolon_core::login::RevokeAppPasswords;
 use symbolon_core::request::Receipt;
 use symbolon_core::time::Wall;
 
-use super::routing::{Need, Routes, action};
+use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
-use super::{Admin, change, not_found, receipt_response};
-use crate::http::middleware::read::{Params, PathParams, Wait};
+use super::{Admin, commit_change, not_found, receipt_response};
+use crate::http::middleware::read::{Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/users/{user}/app-passwords")
-        .get(list, Need::VIEW_USERS, |op| {
+        .get(list, Requirement::VIEW_USERS, |op| {
             op.summary(
                 "Lists a user's app passwords, without their secrets. The help desk can also use this operation.",
             )
@@ -28,14 +28,14 @@ pub(super) fn routes() -> Routes {
         })
         .delete(
             revoke_all,
-            Need::REVOKE_APP_PASSWORDS,
-            action("Revokes all app passwords of a user. The help desk can do so for users without a role."),
+            Requirement::REVOKE_APP_PASSWORDS,
+            describe_action("Revokes all app passwords of a user. The help desk can do so for users without a role."),
         )
         .at("/api/admin/users/{user}/app-passwords/{id}")
         .delete(
             revoke_one,
-            Need::REVOKE_APP_PASSWORDS,
-            action("Revokes one app password. The help desk can do so for users without a role."),
+            Requirement::REVOKE_APP_PASSWORDS,
+            describe_action("Revokes one app password. The help desk can do so for users without a role."),
         )
 }
 
@@ -57,7 +57,7 @@ async fn revoke_all(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(user): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: None }, wait.or_brief());
     Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
@@ -67,7 +67,7 @@ async fn revoke_one(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((user, id)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: Some(id) }, wait.or_brief());
     Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
@@ -78,7 +78,7 @@ pub(in crate::http) async fn revoke(
     app: &App,
     admin: Admin,
     question: RevokeAppPasswords,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<Receipt, ApiError> {
-    change(app, admin, question, wait).await.map(|((), receipt)| receipt)
+    commit_change(app, admin, question, wait).await.map(|((), receipt)| receipt)
 }

@@ -22,36 +22,36 @@ const DEFAULT_LINES: usize = 100;
 /// A position in the logs of several nodes, which number their entries separately: a timestamp, and how many entries
 /// with that timestamp were on earlier pages.
 #[derive(Clone, Copy)]
-struct Cursor {
+struct MergedLogCursor {
     at_ms: i64,
     seen: usize,
 }
 
-impl Cursor {
-    const START: Cursor = Cursor { at_ms: i64::MAX, seen: 0 };
+impl MergedLogCursor {
+    const START: MergedLogCursor = MergedLogCursor { at_ms: i64::MAX, seen: 0 };
 
-    fn parse(text: &str) -> Result<Cursor, ApiError> {
+    fn parse(text: &str) -> Result<MergedLogCursor, ApiError> {
         let parse = || {
             let (at_ms, seen) = text.split_once('.')?;
-            Some(Cursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
+            Some(MergedLogCursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
         };
         parse().ok_or_else(|| ApiError::new(400, "invalid", "cursor: must be copied from the link to the next page"))
     }
 
     /// Removes the entries that were on earlier pages.
-    fn skip(self, lines: &mut Vec<Value>) {
+    fn skip_seen(self, lines: &mut Vec<Value>) {
         let seen = lines.iter().take(self.seen).take_while(|line| line["at_ms"] == self.at_ms).count();
         lines.drain(..seen);
     }
 
     /// The position after a page that began here.
-    fn after(self, page: &[Value]) -> Cursor {
+    fn after_page(self, page: &[Value]) -> MergedLogCursor {
         // The page is empty if more entries share a timestamp than a node returns at once.
         let Some(at_ms) = page.last().and_then(|line| line["at_ms"].as_i64()) else {
-            return Cursor { at_ms: self.at_ms.saturating_sub(1), seen: 0 };
+            return MergedLogCursor { at_ms: self.at_ms.saturating_sub(1), seen: 0 };
         };
         let earlier = if at_ms == self.at_ms { self.seen } else { 0 };
-        Cursor { at_ms, seen: earlier + page.iter().filter(|line| line["at_ms"] == at_ms).count() }
+        MergedLogCursor { at_ms, seen: earlier + page.iter().filter(|line| line["at_ms"] == at_ms).count() }
     }
 }
 
@@ -62,7 +62,7 @@ pub(super) async fn list(
     Params(query): Params<AuditQuery>,
 ) -> Result<Response, ApiError> {
     let limit = query.limit.unwrap_or(DEFAULT_LINES).min(MAX_LINES);
-    let cursor = query.cursor.as_deref().map(Cursor::parse).transpose()?;
+    let cursor = query.cursor.as_deref().map(MergedLogCursor::parse).transpose()?;
     let until_ms = query.until.map(|until| until.saturating_mul(1000).saturating_sub(1));
     let (actor, proven) = actor_filter(&app.handle.view(), query.actor.clone());
     let key = query.subject.as_deref().and_then(|typed| key_of_alias(&app.handle.view(), typed));
@@ -80,10 +80,11 @@ pub(super) async fn list(
     };
     let wanted = wanted.with_users(&app, query.user.as_deref()).await;
     let (mut log, is_cut, searched_since_ms) = read(&app, &query, wanted).await?;
-    let cursor = cursor.unwrap_or(Cursor::START);
-    cursor.skip(&mut log.lines);
+    let cursor = cursor.unwrap_or(MergedLogCursor::START);
+    cursor.skip_seen(&mut log.lines);
     let has_more = is_cut || log.lines.len() > limit;
-    let unsearched = searched_since_ms.filter(|_| !has_more).map(|since_ms| Cursor { at_ms: since_ms - 1, seen: 0 });
+    let unsearched =
+        searched_since_ms.filter(|_| !has_more).map(|since_ms| MergedLogCursor { at_ms: since_ms - 1, seen: 0 });
     let continues = has_more || unsearched.is_some();
     log.lines.truncate(limit);
     log.lines = name_users(log.lines);
@@ -92,11 +93,11 @@ pub(super) async fn list(
         _ if limit == 0 => AuditQuery { limit: None, ..query },
         None => AuditQuery { before: log.lines.last().and_then(|line| line["id"].as_i64()), cursor: None, ..query },
         Some(_) => {
-            let Cursor { at_ms, seen } = unsearched.unwrap_or_else(|| cursor.after(&log.lines));
+            let MergedLogCursor { at_ms, seen } = unsearched.unwrap_or_else(|| cursor.after_page(&log.lines));
             AuditQuery { cursor: Some(format!("{at_ms}.{seen}")), ..query }
         }
     };
-    log.next = continues.then(|| ListUrl::new(&app, &uri).with(&next));
+    log.next = continues.then(|| ListUrl::new(&app, &uri).with_query(&next));
     Ok(with_link(&log, log.next.as_deref()))
 }
 

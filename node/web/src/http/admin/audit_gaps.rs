@@ -15,13 +15,13 @@ use super::audit_log::MAX_LINES;
 use super::node_name::name_or_id;
 use crate::http::App;
 
-/// The most gaps that one node reports. The latest are kept.
+/// The maximum number of gaps that one node reports. The latest are kept.
 const MAX_GAPS: usize = 64;
 
 /// What one node knows about the completeness of the log.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(in crate::http) struct Coverage {
+pub(in crate::http) struct AuditCoverage {
     pub(super) gaps: Vec<AuditGap>,
     /// The former members whose logs were handed over.
     pub(super) handed_over: BTreeSet<NodeId>,
@@ -44,17 +44,18 @@ impl App {
         if let Some(until_ms) = self.read_audit_log(|storage| storage.audit_extent()).await?.evicted_until_ms {
             let (actor, action) = (actor.to_string(), "evict_audit_entries".into());
             let details = [("until_ms".to_owned(), Value::from(until_ms))].into_iter().collect();
-            self.handle.note(&AuditEntry { actor, action, details, ..AuditEntry::default() }, self.now());
+            self.handle
+                .write_audit_entry(&AuditEntry { actor, action, details, ..AuditEntry::default() }, self.now());
         }
         Ok(())
     }
 
     /// The gaps in this node's log, including the logs that were handed over to it.
-    pub(in crate::http) async fn audit_coverage(&self) -> Result<Coverage, String> {
+    pub(in crate::http) async fn audit_coverage(&self) -> Result<AuditCoverage, String> {
         let past = AuditSearch { markers: true, by_time: true, limit: MAX_LINES, ..AuditSearch::default() };
         let (extent, markers) =
             self.read_audit_log(move |storage| Ok((storage.audit_extent()?, storage.past(&past)?))).await?;
-        let (view, mut coverage) = (self.handle.view(), Coverage::default());
+        let (view, mut coverage) = (self.handle.view(), AuditCoverage::default());
         let (own, cutoff_ms) = (view.identity.node, retention_cutoff_ms(self));
         // The statements show the age of the cluster, except those of `init --like`, which have no time.
         let statements =
@@ -72,7 +73,9 @@ impl App {
             });
         }
         if extent.evicted_until_ms.is_some() {
-            coverage.gaps.push(AuditGap { until_ms: extent.evicted_until_ms, ..gap(&view, GapKind::Evicted, own) });
+            coverage
+                .gaps
+                .push(AuditGap { until_ms: extent.evicted_until_ms, ..unbounded_gap(&view, GapKind::Evicted, own) });
         }
         for (_, at_ms, json) in markers {
             let line: Value = serde_json::from_slice(&json).unwrap_or_default();
@@ -90,7 +93,7 @@ impl App {
             if (node == own || view.roster.is_removed(node)) && coverage.gaps.len() < MAX_GAPS {
                 let since_ms = line["written_ms"].as_i64().filter(|backup_ms| *backup_ms < at_ms);
                 let until_ms = line["details"]["until_ms"].as_i64().or(Some(at_ms));
-                let found = AuditGap { since_ms, until_ms, ..gap(&view, kind, node) };
+                let found = AuditGap { since_ms, until_ms, ..unbounded_gap(&view, kind, node) };
                 // Each attempt at a handover records the eviction.
                 match kind {
                     GapKind::Evicted => AuditGap::merge(&mut coverage.gaps, vec![found]),
@@ -107,13 +110,13 @@ fn retention_cutoff_ms(app: &App) -> i64 {
 }
 
 /// A gap in a node's log, without time limits.
-pub(super) fn gap(view: &View, kind: GapKind, node: NodeId) -> AuditGap {
+pub(super) fn unbounded_gap(view: &View, kind: GapKind, node: NodeId) -> AuditGap {
     let name = Some(name_or_id(view, node).to_string());
     AuditGap { kind, node: Some(node.to_string()), name, since_ms: None, until_ms: None }
 }
 
 /// The gaps for the nodes that were neither asked nor handed over their logs.
-pub(super) fn of_other_nodes(app: &App, is_covered: impl Fn(&NodeId) -> bool) -> Vec<AuditGap> {
+pub(super) fn gaps_of_other_nodes(app: &App, is_covered: impl Fn(&NodeId) -> bool) -> Vec<AuditGap> {
     let view = app.handle.view();
     let removals = || view.roster.statements().filter(|statement| statement.word == StatementKind::Remove);
     let removed = removals().map(|statement| statement.subject());
@@ -122,7 +125,7 @@ pub(super) fn of_other_nodes(app: &App, is_covered: impl Fn(&NodeId) -> bool) ->
         let own = removals().filter(|statement| statement.subject() == node && view.roster.is_removed(node));
         let until_ms = own.map(|statement| statement.made.0 as i64).max();
         let kind = if until_ms.is_some() { GapKind::FormerMember } else { GapKind::Unreachable };
-        AuditGap { until_ms, ..gap(&view, kind, node) }
+        AuditGap { until_ms, ..unbounded_gap(&view, kind, node) }
     });
     // The record of a handover expires too.
     gaps.filter(|gap| gap.overlaps(retention_cutoff_ms(app), None)).collect()

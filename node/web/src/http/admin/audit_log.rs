@@ -11,12 +11,12 @@ use symbolon_core::login::{Session, audit_client_id};
 use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
 use symbolon_core::request::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::time::Tick;
-use symbolon_core::wire::audit::{AuditEntry, shorten};
+use symbolon_core::wire::audit::{AuditEntry, truncate_text};
 use symbolon_server_base::ports::{AuditSearch, SUPPRESSED_REFUSALS};
 use symbolon_server_base::runtime::task;
 
 use super::audit;
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::openapi::integer_in;
@@ -73,7 +73,7 @@ pub(in crate::http) fn split_error_code(refused: &str) -> (&str, &str) {
 pub(in crate::http) fn identify_refusal(line: &Value) -> (Value, Option<&'static str>) {
     let (_, why) = split_error_code(line["refused"].as_str().unwrap_or_default());
     // Older versions recorded only the text, in their own wording.
-    let why = Messages::default().say(why);
+    let why = Messages::default().localize_text(why);
     let record = line["details"].get(MESSAGE_DETAIL).cloned().or_else(|| message_record(&why));
     let first_clause = why.split_once(": ").and_then(|(clause, _)| recognize(clause)).map(|found| found.id());
     (record.unwrap_or_default(), first_clause)
@@ -81,9 +81,9 @@ pub(in crate::http) fn identify_refusal(line: &Value) -> (Value, Option<&'static
 
 pub(super) fn routes() -> Routes {
     let integer = || integer_in(i64::MIN, i64::MAX as u64);
-    Routes::new().at("/api/admin/audit").get(audit::list, Need::VIEW, move |op| {
+    Routes::new().at("/api/admin/audit").get(audit::list, Requirement::VIEW, move |op| {
         op.summary("Returns the audit log of this node, another node or all nodes, newest entry first.")
-            .query(&[
+            .query_parameters(&[
                 ("before?", "Returns only entries before the one with this ID.", integer()),
                 ("since?", "Returns only entries since this Unix time, in seconds.", integer()),
                 ("until?", "Returns only entries before this Unix time, in seconds.", integer()),
@@ -110,15 +110,15 @@ pub(super) fn routes() -> Routes {
 
 /// Limits the audit and log lines that any caller can cause.
 pub(in crate::http) struct RefusalLimits {
-    answers: Bucket,
-    requests: Bucket,
+    answers: EntryLimiter,
+    requests: EntryLimiter,
     /// Clients whose ID tokens lack groups.
     lack_groups: Limiter<String>,
 }
 
 /// A token bucket that limits one kind of entry.
 #[derive(Default)]
-struct Bucket {
+struct EntryLimiter {
     /// The burst size, and the refill time per entry in milliseconds.
     size: (u64, u64),
     /// When the bucket would be full again, and how many lines were left out since the last one.
@@ -127,14 +127,15 @@ struct Bucket {
 
 impl RefusalLimits {
     pub(in crate::http) fn new(key: LimitKey) -> RefusalLimits {
-        let [answers, requests] = [REFUSAL_RATE, REQUEST_RATE].map(|size| Bucket { size, ..Bucket::default() });
+        let [answers, requests] =
+            [REFUSAL_RATE, REQUEST_RATE].map(|size| EntryLimiter { size, ..EntryLimiter::default() });
         RefusalLimits { answers, requests, lack_groups: Limiter::new(1, key) }
     }
 }
 
-impl Bucket {
+impl EntryLimiter {
     /// Admits a line if the limit allows, and returns how many lines were dropped since the last one.
-    fn admit(&self, now: Tick) -> Option<u64> {
+    fn try_acquire(&self, now: Tick) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (burst, refill_ms) = self.size;
         let next = state.0.max(now.0) + refill_ms;
@@ -149,29 +150,32 @@ impl Bucket {
 
 impl App {
     /// Writes an audit entry for an action that changes no state.
-    pub(in crate::http) fn note(&self, actor: &Actor, action: &'static str, subject: String) {
-        self.note_entry(actor, AuditEntry { action: action.into(), subject, ..AuditEntry::default() });
+    pub(in crate::http) fn audit_event(&self, actor: &Actor, action: &'static str, subject: String) {
+        self.write_audit_entry(actor, AuditEntry { action: action.into(), subject, ..AuditEntry::default() });
     }
 
     /// Adds the actor, the client's address, the request ID and the users to a local entry, and writes it.
-    fn note_entry(&self, actor: &Actor, mut entry: AuditEntry) {
-        (entry.actor, entry.subject) = (actor.to_string(), shorten(entry.subject));
+    fn write_audit_entry(&self, actor: &Actor, mut entry: AuditEntry) {
+        (entry.actor, entry.subject) = (actor.to_string(), truncate_text(entry.subject));
         entry.address = actor.address().map(str::to_owned).or_else(|| Some(task::client_address()?.to_string()));
         entry.request_id = task::request_id().map(|id| id.as_str().to_owned());
         entry.identify_users(&self.handle.view(), actor.user());
-        self.handle.note(&entry, self.now());
+        self.handle.write_audit_entry(&entry, self.now());
     }
 
     /// Writes an audit entry for a sign-in.
-    pub(in crate::http) fn note_sign_in(&self, actor: &Actor, method: &'static str, session: &Session) {
+    pub(in crate::http) fn audit_sign_in(&self, actor: &Actor, method: &'static str, session: &Session) {
         let subject = session.user.clone();
         let session = Some(format!("{:032x}", u128::from_be_bytes(session.sid)));
-        self.note_entry(actor, AuditEntry { action: method.into(), subject, session, ..AuditEntry::default() });
+        self.write_audit_entry(
+            actor,
+            AuditEntry { action: method.into(), subject, session, ..AuditEntry::default() },
+        );
     }
 
     /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
     pub(in crate::http) fn warn_groups_omitted(&self, client: &str) {
-        if self.refusals.lack_groups.allows(client.to_owned(), HOUR_MS, self.clock.now().tick) {
+        if self.refusals.lack_groups.try_acquire(client.to_owned(), HOUR_MS, self.clock.now().tick) {
             let advice = "list the groups that the app needs in its token_groups setting";
             tracing::warn!(
                 client,
@@ -182,13 +186,13 @@ impl App {
     }
 
     /// Writes an audit entry for a rejected request, subject to the rate limit.
-    pub(in crate::http) fn note_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
+    pub(in crate::http) fn audit_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
         self.note_error(actor, action, subject, &Message::without_id(why));
     }
 
-    /// Like [`App::note_refusal`], and records the message's ID and arguments.
+    /// Like [`App::audit_refusal`], and records the message's ID and arguments.
     pub(in crate::http) fn note_error(&self, actor: &Actor, action: &'static str, subject: String, why: &Message) {
-        if let Some(left_out) = self.refusals.answers.admit(self.clock.now().tick) {
+        if let Some(left_out) = self.refusals.answers.try_acquire(self.clock.now().tick) {
             self.write_refusal(left_out, actor, action, subject, why);
         }
     }
@@ -204,25 +208,25 @@ impl App {
                 subject: format!("{left_out} more"),
                 ..AuditEntry::default()
             };
-            self.handle.note(&line, self.now());
+            self.handle.write_audit_entry(&line, self.now());
         }
-        let text = shorten(why.text.clone());
+        let text = truncate_text(why.text.clone());
         // The arguments of a truncated message could exceed the size limit of an entry.
         let carried = carried_record(why).filter(|_| text == why.text);
         let (message, refused) = (carried.or_else(|| message_record(split_error_code(&text).1)), Some(text));
         let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
-        self.note_entry(
+        self.write_audit_entry(
             actor,
             AuditEntry { action: action.into(), subject, refused, details, ..AuditEntry::default() },
         );
     }
 
     /// Records in the log and the audit log that the post-logout redirect URI of this logout request was rejected, if it was.
-    pub(in crate::http) async fn note_rejected_logout_redirect(&self, address: IpAddr, query: &str) {
+    pub(in crate::http) async fn audit_rejected_logout_redirect(&self, address: IpAddr, query: &str) {
         let (actor, question) =
             (Actor::Anonymous(address.to_string()), CheckLogoutRedirect { query: query.to_owned() });
-        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.ask(actor.clone(), question, None).await
-            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.execute(actor.clone(), question, None).await
+            && let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick)
         {
             let client = audit_client_id(&self.handle.view(), &client);
             tracing::warn!(client, why, left_out, "rejected a post-logout redirect URI");
@@ -231,8 +235,8 @@ impl App {
     }
 
     /// Logs and audits a SAML request that was rejected through the app's fault.
-    pub(in crate::http) fn note_rejected_request(&self, actor: &Actor, client: &str, why: String) {
-        if let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick) {
+    pub(in crate::http) fn audit_rejected_request(&self, actor: &Actor, client: &str, why: String) {
+        if let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick) {
             let client = audit_client_id(&self.handle.view(), client);
             tracing::warn!(client, why, left_out, "rejected a SAML request");
             self.write_refusal(left_out, actor, Authorize::NAME, client, &Message::without_id(&why));
@@ -246,13 +250,13 @@ impl App {
         question: Authorize,
     ) -> Result<(Authorization, Receipt), Unavailable> {
         let (actor, client) = (Actor::Anonymous(address.to_string()), question.subject());
-        let answered = self.ask(actor.clone(), question, None).await?;
+        let answered = self.execute(actor.clone(), question, None).await?;
         if let Authorization::Barred(denial) = &answered.0 {
             let user = Actor::User(denial.user.clone());
-            self.note_refusal(&user, Authorize::NAME, denial.app.id.clone(), denial.why.name());
+            self.audit_refusal(&user, Authorize::NAME, denial.app.id.clone(), denial.why.name());
         }
-        if let Some(why) = answered.0.refusal()
-            && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)
+        if let Some(why) = answered.0.describe_refusal()
+            && let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick)
         {
             let (sent, client) = (&client, audit_client_id(&self.handle.view(), &client));
             let why = match why.split_once(": ").filter(|_| client != *sent) {

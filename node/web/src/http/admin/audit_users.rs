@@ -9,7 +9,7 @@ use symbolon_server_base::ports::{AuditSearch, SearchableEntry};
 use super::cluster_audit::AuditRequest;
 use crate::http::App;
 
-/// The most entries that are read to find the former owners of a name or an address.
+/// The maximum number of entries that are read to find the previous owners of a name or an address.
 const MAX_RENAMES: usize = 100;
 
 impl AuditRequest {

@@ -11,13 +11,13 @@ use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
 use symbolon_core::request::{Actor, Question, try_from_view};
 use symbolon_core::state::TokenAccess;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use zeroize::Zeroizing;
 
 use crate::http::{ApiError, App};
 
 /// Rejected tokens from one address in one burst, and the time after which one more is checked.
-pub(in crate::http) const FAILURES: u64 = 50;
+pub(in crate::http) const FAILURE_BURST: u64 = 50;
 const FAILURE_REFILL_MS: u64 = 10_000;
 
 /// Marks a request whose API token is valid.
@@ -25,8 +25,8 @@ const FAILURE_REFILL_MS: u64 = 10_000;
 pub(super) struct Bearer(pub(super) Arc<TokenAccess>);
 
 /// Checks the request's API token, if it has one. Other bearer tokens are ignored, because proxies add their own.
-pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let Some(token) = token_in(request.headers()) else { return next.run(request).await };
+pub(in crate::http) async fn check_api_token(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let Some(token) = extract_api_token(request.headers()) else { return next.run(request).await };
     let (mut parts, body) = request.into_parts();
     let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
     let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
@@ -43,7 +43,7 @@ pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request
     }
 }
 
-fn token_in(headers: &HeaderMap) -> Option<Zeroizing<String>> {
+fn extract_api_token(headers: &HeaderMap) -> Option<Zeroizing<String>> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let is_api_token = scheme.eq_ignore_ascii_case("bearer") && token.trim().starts_with(API_TOKEN_PREFIX);
     is_api_token.then(|| token.trim().to_owned().into())
@@ -60,22 +60,22 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
         Some(Err(fault @ ApiTokenFault::NotReady)) => return Err(fault.into()),
         Some(Err(_)) | None => {}
     }
-    let (caller, refill_ms) = (network(address), FAILURE_REFILL_MS * app.nodes());
-    if !app.token_failures.allows(caller, refill_ms, now.tick) {
+    let (caller, refill_ms) = (client_network(address), FAILURE_REFILL_MS * app.node_count());
+    if !app.token_failures.try_acquire(caller, refill_ms, now.tick) {
         let why = "too many invalid API tokens were sent from this address: try again later";
-        return Err(ApiError::new(429, "too_many_guesses", why).retry());
+        return Err(ApiError::new(429, "too_many_guesses", why).retryable());
     }
     let actor = Actor::Anonymous(address.to_string());
     let answer = match answer {
         Some(answer) => answer,
-        None => app.ask_replica(actor.clone(), question, None).await?.0,
+        None => app.execute_on_replica(actor.clone(), question, None).await?.0,
     };
     match &answer {
         Ok(_) | Err(ApiTokenFault::NotReady) => app.token_failures.refund(&caller, refill_ms),
         Err(fault) => {
             // The ID is recorded only if it is known to be one, and not a part of some other secret.
             let subject = if *fault == ApiTokenFault::Unknown { String::new() } else { id };
-            app.note_refusal(&actor, AuthenticateApiToken::NAME, subject, &fault.to_string());
+            app.audit_refusal(&actor, AuthenticateApiToken::NAME, subject, &fault.to_string());
         }
     }
     Ok(answer?)
@@ -84,7 +84,7 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
 impl From<ApiTokenFault> for ApiError {
     fn from(fault: ApiTokenFault) -> ApiError {
         match fault {
-            ApiTokenFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            ApiTokenFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retryable(),
             _ => ApiError::new(401, "invalid_token", fault.to_string()),
         }
     }

@@ -21,11 +21,11 @@ use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
 use super::page::MAX_PAGE;
-use super::routing::{Need, Routes};
-use super::{Admin, change, current_view, not_found, with_receipt};
+use super::routing::{Requirement, Routes};
+use super::{Admin, commit_change, current_view, not_found, with_receipt};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Params, Wait};
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::read::{Json, Params, WaitParams};
+use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::openapi::response;
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{ApiError, App};
@@ -38,9 +38,9 @@ type BulkActionResult = Result<(BulkResult, Receipt), ApiError>;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/bulk/users")
-        .get(select, Need::VIEW_USERS, |op| {
+        .get(select_users, Requirement::VIEW_USERS, |op| {
             op.summary("Examines up to 1000 users, and returns those that match, with the state of their accounts.")
-                .query(&[
+                .query_parameters(&[
                     ("user?", "Examines only the user with this name.", json!("")),
                     ("status?", "A status of `symbolon user list --status`, such as `invited`.", json!("")),
                     ("group?", "A group of which the users are members.", json!("")),
@@ -50,13 +50,13 @@ pub(super) fn routes() -> Routes {
                 .returns::<UserMatches>(200)
         })
         .at("/api/admin/bulk/plan")
-        .post(plan_route, Need::CHANGE, |op| {
+        .post(plan_route, Requirement::CHANGE, |op| {
             op.summary("Compares rows of a file with the existing users, and returns the requests that update them.")
                 .body::<UpdateRows>(json!({ "rows": [{ "name": "ada", "groups": ["staff"] }] }))
                 .returns::<UpdatePlan>(200)
         })
         .at("/api/admin/bulk/apply")
-        .post(apply, Need::CHANGE, |op| {
+        .post(apply, Requirement::CHANGE, |op| {
             op.summary("Invites or changes one user as part of a bulk action. Repeating the request is safe.")
                 .body::<BulkRequest>(json!({ "username": "ada", "sub": "…", "action": { "invite": {} } }))
                 .errors(&[404, 412])
@@ -64,7 +64,7 @@ pub(super) fn routes() -> Routes {
         })
 }
 
-async fn select(
+async fn select_users(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(query): Params<UserQuery>,
@@ -81,7 +81,7 @@ async fn select(
     let after = names.get(MAX_PAGE - 1).map(|last| last.to_string());
     names.retain(|name| group.is_empty() || view.is_member(name, group));
     names.retain(|name| status.is_none_or(|status| status.matches(&view, name, now)));
-    let mut users = Vec::from_iter(names.iter().filter_map(|name| summary(&view, name, now)));
+    let mut users = Vec::from_iter(names.iter().filter_map(|name| user_summary(&view, name, now)));
     // A mail error names the server, and the help desk may not read the settings.
     if admin.principal().require(&view, now, &[Permission::View]).is_err() {
         users.iter_mut().filter_map(|user| user.invitation.as_mut()).for_each(|it| it.problem.clear());
@@ -89,7 +89,7 @@ async fn select(
     Ok(to_json(UserMatches { users, after }).into_response())
 }
 
-pub(in crate::http) fn summary(view: &View, name: &str, now: Wall) -> Option<UserSummary> {
+pub(in crate::http) fn user_summary(view: &View, name: &str, now: Wall) -> Option<UserSummary> {
     let user = view.user(name)?;
     let groups: Vec<String> = view.groups_of(name).map(str::to_owned).collect();
     Some(UserSummary {
@@ -102,12 +102,12 @@ pub(in crate::http) fn summary(view: &View, name: &str, now: Wall) -> Option<Use
         set_up: view.has_sign_in_method(name),
         two_factor: view.signs_in_with_two_factors(name),
         last_sign_in: view.last_recorded_sign_in(name).map(Wall::seconds),
-        invitation: PendingInvitation::of(view, name, now).map(|pending| InvitationSummary {
+        invitation: PendingInvitation::for_user(view, name, now).map(|pending| InvitationSummary {
             status: pending.status.to_owned(),
             created_ms: pending.created.0,
             problem: pending.record.problem.clone(),
         }),
-        profile: fields_of(user.profile),
+        profile: to_fields(user.profile),
     })
 }
 
@@ -116,16 +116,18 @@ async fn plan_route(
     _: Admin,
     Json(UpdateRows { rows }): Json<UpdateRows>,
 ) -> Result<Response, ApiError> {
-    Ok(to_json(UpdatePlan { rows: plan(&app, rows).await? }).into_response())
+    Ok(to_json(UpdatePlan { rows: plan_rows(&app, rows).await? }).into_response())
 }
 
 /// Compares rows with the existing users, on a thread that serves no requests.
-pub(in crate::http) async fn plan(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
+pub(in crate::http) async fn plan_rows(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
     let view = current_view(app)?;
     let compare = move |row: UpdateRow| {
         let Some(name) = view.find_user(&row.name) else { return plan_new_user(&view, row) };
-        let refused =
-            |refusal: Refusal| PlannedRow { error: Some(reason(&refusal.to_string())), ..PlannedRow::default() };
+        let refused = |refusal: Refusal| PlannedRow {
+            error: Some(strip_error_prefix(&refusal.to_string())),
+            ..PlannedRow::default()
+        };
         PlannedRow { username: Some(name.to_string()), ..plan_row(&view, &name, row).unwrap_or_else(refused) }
     };
     let planned = app.blocking_pool.compute(move || Vec::from_iter(rows.into_iter().map(compare)));
@@ -136,9 +138,11 @@ pub(in crate::http) async fn plan(app: &App, rows: Vec<UpdateRow>) -> Result<Vec
 fn plan_new_user(view: &View, row: UpdateRow) -> PlannedRow {
     let email = row.profile.get("email").and_then(|email| email.as_str());
     let error = if view.is_address_in_use(&row.name) {
-        reason("this email address is unverified or shared: identify the user by username")
+        strip_error_prefix("this email address is unverified or shared: identify the user by username")
     } else if email.is_some_and(|email| view.is_address_in_use(email)) {
-        reason("another user has this email address: correct the username, or import this row without updating users")
+        strip_error_prefix(
+            "another user has this email address: correct the username, or import this row without updating users",
+        )
     } else {
         return PlannedRow::default();
     };
@@ -162,7 +166,7 @@ fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refus
 }
 
 /// An error message without a prefix that names no column or field.
-pub(in crate::http) fn reason(message: &str) -> String {
+pub(in crate::http) fn strip_error_prefix(message: &str) -> String {
     ["user: ", "link: ", "status: "]
         .iter()
         .find_map(|prefix| message.strip_prefix(prefix))
@@ -173,48 +177,48 @@ pub(in crate::http) fn reason(message: &str) -> String {
 async fn apply(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(request): Json<BulkRequest>,
 ) -> Result<Response, ApiError> {
-    let (result, receipt) = perform(&app, admin, &request, wait).await?;
+    let (result, receipt) = apply_action(&app, admin, &request, wait).await?;
     let mut response = with_receipt(result, &receipt);
     no_store(response.headers_mut());
     Ok(response)
 }
 
 /// Applies the action to one user. It waits for the reachable peers, because one of them may receive a repetition.
-pub(in crate::http) async fn perform(
+pub(in crate::http) async fn apply_action(
     app: &Arc<App>,
     admin: Admin,
     request: &BulkRequest,
-    wait: Wait,
+    wait: WaitParams,
 ) -> BulkActionResult {
     let replaces = match &request.action {
-        BulkAction::Edit(differences) => return edit(app, admin, request, differences, &wait.or_brief()).await,
+        BulkAction::Edit(differences) => return edit_user(app, admin, request, differences, &wait.or_brief()).await,
         BulkAction::Invite { replaces } => replaces.map(Wall),
     };
     // If the caller disconnects, a recorded invitation must still be sent.
     let (app, request, (sender, result)) = (app.clone(), request.clone(), oneshot::channel());
-    task::spawn(async move { drop(sender.send(invite(app, admin, request, replaces, wait.or_brief()).await)) });
+    task::spawn(async move { drop(sender.send(invite_user(app, admin, request, replaces, wait.or_brief()).await)) });
     result.await.map_err(|_| Unavailable::Busy)?
 }
 
 /// The edit in the core's form.
-pub(in crate::http) fn edit_of(view: &View, edit: &UserEdit) -> BulkEdit {
+pub(in crate::http) fn to_bulk_edit(view: &View, edit: &UserEdit) -> BulkEdit {
     let keys = |groups: BTreeSet<String>| groups.iter().map(|group| view.group_key(group).to_owned()).collect();
     let UserEdit { profile, before, add_groups, remove_groups, disabled } = edit.clone();
     BulkEdit { profile, before, add_groups: keys(add_groups), remove_groups: keys(remove_groups), disabled }
 }
 
-async fn edit(
+async fn edit_user(
     app: &App,
     admin: Admin,
     request: &BulkRequest,
     differences: &UserEdit,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> BulkActionResult {
     let (name, user) = (&request.username, EditTarget::User(request.username.clone()));
-    let (edit, before) = (edit_of(&app.handle.view(), differences), user.revision(&app.handle.view()));
+    let (edit, before) = (to_bulk_edit(&app.handle.view(), differences), user.revision(&app.handle.view()));
     let mut receipt = Receipt { concern_met: true, ..Receipt::default() };
     for step in edit.steps(name) {
         let view = Arc::clone(&app.handle.view());
@@ -222,9 +226,9 @@ async fn edit(
         let admin = admin.clone().with_precondition(Precondition::unchanged(user.clone(), &view));
         let admin = admin.with_precondition(Precondition::unchanged(EditTarget::RoleGroups, &view));
         let ((), latest) = match step {
-            BulkStep::Status(question) => change(app, admin, question, wait).await?,
-            BulkStep::Membership(question) => change(app, admin, question, wait).await?,
-            BulkStep::Profile(question) => change(app, admin, question, wait).await?,
+            BulkStep::Status(question) => commit_change(app, admin, question, wait).await?,
+            BulkStep::Membership(question) => commit_change(app, admin, question, wait).await?,
+            BulkStep::Profile(question) => commit_change(app, admin, question, wait).await?,
         };
         // A peer that has the latest write has the earlier ones.
         if latest.changed || !receipt.changed {
@@ -241,23 +245,23 @@ async fn edit(
     Ok((result, receipt))
 }
 
-async fn invite(
+async fn invite_user(
     app: Arc<App>,
     admin: Admin,
     request: BulkRequest,
     replaces: Option<Wall>,
-    wait: Wait,
+    wait: WaitParams,
 ) -> BulkActionResult {
     let (view, user) = (Arc::clone(&app.handle.view()), request.username);
     selected_user(&view, &user, &request.sub)?;
     let address = app.address_for_links(&user);
     let question = InviteOnce { user: user.clone(), maker: admin.0.clone(), address: address.clone(), replaces };
     let unchanged = Precondition::unchanged(EditTarget::User(user.clone()), &view);
-    let (outcome, receipt) = change(&app, admin.clone().with_precondition(unchanged), question, &wait).await?;
+    let (outcome, receipt) = commit_change(&app, admin.clone().with_precondition(unchanged), question, &wait).await?;
     let result = match (outcome, address) {
         (InvitationOutcome::Disabled, _) => BulkResult::new("skipped", "disabled users are not invited"),
         (InvitationOutcome::AlreadySetUp, _) => BulkResult::new("skipped", "the user is already set up"),
-        (InvitationOutcome::AlreadyInvited(InvitationDelivery::Unconfirmed), _) => unconfirmed(),
+        (InvitationOutcome::AlreadyInvited(InvitationDelivery::Unconfirmed), _) => unconfirmed_result(),
         (InvitationOutcome::AlreadyInvited(_), _) => {
             BulkResult::new("skipped", "the user already has a valid invitation")
         }
@@ -266,16 +270,16 @@ async fn invite(
         }
         (InvitationOutcome::Created(link, created), Some(email)) => {
             let mail =
-                app.compose(Recipient { user: user.clone(), email }, "", &MailKind::Invitation((&link).into()));
+                app.compose_mail(Recipient { user: user.clone(), email }, "", &MailKind::Invitation((&link).into()));
             let (record, (sender, result)) = (RecordDelivery { user, created, problem: None }, oneshot::channel());
-            task::spawn(async move { drop(sender.send(deliver(&app, admin, mail, record).await)) });
-            tokio::time::timeout(MAIL_WAIT, result).await.ok().and_then(Result::ok).unwrap_or_else(unconfirmed)
+            task::spawn(async move { drop(sender.send(send_invitation(&app, admin, mail, record).await)) });
+            tokio::time::timeout(MAIL_WAIT, result).await.ok().and_then(Result::ok).unwrap_or_else(unconfirmed_result)
         }
     };
     Ok((result, receipt))
 }
 
-fn unconfirmed() -> BulkResult {
+fn unconfirmed_result() -> BulkResult {
     BulkResult::new(
         "unconfirmed",
         "the mail server has not confirmed the invitation: resend it if it does not arrive",
@@ -283,16 +287,16 @@ fn unconfirmed() -> BulkResult {
 }
 
 /// Sends an invitation, and records the outcome.
-async fn deliver(app: &App, admin: Admin, mail: Message, mut record: RecordDelivery) -> BulkResult {
+async fn send_invitation(app: &App, admin: Admin, mail: Message, mut record: RecordDelivery) -> BulkResult {
     let result = match app.mailer.deliver(mail).await {
         Ok(true) => BulkResult::new("emailed", ""),
-        Ok(false) => return unconfirmed(),
+        Ok(false) => return unconfirmed_result(),
         Err(unsent) => {
             let outcome = if unsent.is_final { "failed" } else { "deferred" };
             BulkResult::new(outcome, record.problem.insert(unsent.problem))
         }
     };
-    if let Err(error) = change(app, admin, record, &Wait::default().or_brief()).await {
+    if let Err(error) = commit_change(app, admin, record, &WaitParams::default().or_brief()).await {
         tracing::warn!(error = error.message, "could not record the outcome of an invitation email");
     }
     result

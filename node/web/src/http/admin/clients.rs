@@ -16,15 +16,15 @@ use symbolon_core::admin::{
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Client, Scope, SecondFactor, View};
 
-use super::access::{EffectiveRule, rule_of};
+use super::access::{EffectiveRule, effective_rule};
 use super::conditional::with_etag;
 use super::page::Page;
 use super::read_only::{self, ReadOnly};
-use super::routing::{Need, Routes};
-use super::{Admin, apply_change, change, not_found, with_receipt, with_warning};
+use super::routing::{Requirement, Routes};
+use super::{Admin, apply_change, commit_change, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
+use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::openapi::{all_of, response, schema_ref};
 use crate::http::{ApiError, App, apps};
 
@@ -42,39 +42,44 @@ const READ_ONLY: ReadOnly = ReadOnly {
     copy_marker: Some("client_id_issued_at"),
 };
 /// The fields of a client's access rule.
-const RULE: [&str; 2] = ["for", "second_factor"];
+const RULE_FIELDS: [&str; 2] = ["for", "second_factor"];
 
 pub(super) fn routes() -> Routes {
     let example = || json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
     Routes::new()
         .at("/api/admin/clients")
-        .get(list, Need::VIEW, |op| op.summary("Lists clients.").paged("clients", schema_ref("Client")))
-        .post(create, Need::CHANGE, move |op| {
+        .get(list, Requirement::VIEW, |op| op.summary("Lists clients.").paginated("clients", schema_ref("Client")))
+        .post(create, Requirement::CHANGE, move |op| {
             op.summary("Creates a client, optionally with a given ID and secret. The secret is returned only once.")
                 .with_write_concern()
-                .json(schema_ref("NewClient"), example())
+                .json_body(schema_ref("NewClient"), example())
                 .errors(&[409])
-                .responds(201, all_of(&[schema_ref("Client"), schema_ref("Receipt"), response::<CreatedClient>()]))
+                .example_response(
+                    201,
+                    all_of(&[schema_ref("Client"), schema_ref("Receipt"), response::<CreatedClient>()]),
+                )
         })
         .at("/api/admin/clients/{id}")
-        .get(show, Need::VIEW, |op| {
-            op.summary("Returns the client.").errors(&[404]).responds(200, schema_ref("Client"))
+        .get(show, Requirement::VIEW, |op| {
+            op.summary("Returns the client.").errors(&[404]).example_response(200, schema_ref("Client"))
         })
-        .put_and_patch(edit, Need::CHANGE, move |op| {
+        .put_and_patch(edit, Requirement::CHANGE, move |op| {
             op.summary("Updates the specified fields. A `null` value removes a field.")
-                .json(schema_ref("ClientProfile"), example())
+                .json_body(schema_ref("ClientProfile"), example())
                 .errors(&[404])
                 .with_receipt(200, schema_ref("Client"))
         })
-        .delete(delete, Need::CHANGE, |op| op.summary("Deletes the client.").errors(&[404, 409]).empty_or_receipt())
+        .delete(delete, Requirement::CHANGE, |op| {
+            op.summary("Deletes the client.").errors(&[404, 409]).empty_or_receipt()
+        })
         .at("/api/admin/clients/{id}/secret")
-        .post(rotate, Need::CHANGE, |op| {
+        .post(rotate_secret, Requirement::CHANGE, |op| {
             op.summary("Rotates the client secret. The previous secret remains valid for one hour.")
                 .errors(&[404])
                 .with_receipt(200, response::<ClientSecret>())
         })
         .at("/api/admin/clients/{id}/connection")
-        .get(connection, Need::VIEW, |op| {
+        .get(show_connection, Requirement::VIEW, |op| {
             op.summary("Returns the details of the cluster that an app's settings contain.")
                 .errors(&[404])
                 .returns::<AppConnection>(200)
@@ -82,7 +87,7 @@ pub(super) fn routes() -> Routes {
 }
 
 fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
-    let mut profile = fields_of(client);
+    let mut profile = to_fields(client);
     // `ClientResponse` has its own fields for these.
     profile.retain(|name, _| !["client_name", "token_endpoint_auth_method", "recipe"].contains(&name.as_str()));
     // An undefined scope may be misspelt, so the answer names it. This is not an error: the scope may be defined later,
@@ -91,7 +96,7 @@ fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
     let is_defined = |scope: &str| {
         client.mcp_resource.is_some() || STANDARD_SCOPES.contains(&scope) || view.get::<Scope>(scope).is_some()
     };
-    let EffectiveRule { groups, second_factor, for_each_of, undefined_groups } = rule_of(view, id);
+    let EffectiveRule { groups, second_factor, for_each_of, undefined_groups } = effective_rule(view, id);
     ClientResponse {
         client_id: id.to_owned(),
         client_id_issued_at: client.created.seconds(),
@@ -118,7 +123,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
 /// A client with the users who are denied access.
 fn render_one(view: &View, id: &str) -> Option<ClientResponse> {
     let client = render(view, id, view.get::<Client>(id)?);
-    Some(ClientResponse { denied: view.denied_at(id).into_iter().map(str::to_owned).collect(), ..client })
+    Some(ClientResponse { denied: view.denied_users(id).into_iter().map(str::to_owned).collect(), ..client })
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
@@ -127,7 +132,11 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams)
     Ok(with_etag(&view, &EditTarget::App(id), client))
 }
 
-async fn connection(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
+async fn show_connection(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    PathParams(id): PathParams,
+) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let client = view.get::<Client>(&id).ok_or_else(|| not_found("client", &id))?;
     Ok(to_json(apps::connection(&app, &view, &id, client)).into_response())
@@ -136,18 +145,18 @@ async fn connection(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathP
 async fn create(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(mut profile): Json<Value>,
 ) -> Result<Response, ApiError> {
     profile.as_object_mut().map_or(Ok(()), |profile| super::saml::import_metadata(profile, None))?;
     let given = ClientOptions::take(&mut profile).map_err(Refusal::from)?;
     let client = new_client(&profile).map_err(Refusal::from)?;
     let (NewClientCredentials { id, secret }, receipt) =
-        change(&app, admin, CreateClientWithOptions(client.clone(), given), &wait).await?;
+        commit_change(&app, admin, CreateClientWithOptions(client.clone(), given), &wait).await?;
     // The core normalizes some fields. The app is missing only if another request has just deleted it.
     let (view, sent) = (app.handle.view(), Client { created: app.now(), ..client });
     let body = CreatedClient { client: render(&view, &id, view.get(&id).unwrap_or(&sent)), client_secret: secret };
-    let warning = view.get(&id).and_then(super::saml::warning);
+    let warning = view.get(&id).and_then(super::saml::attribute_warning);
     let mut response = (StatusCode::CREATED, with_warning(body, &receipt, warning)).into_response();
     // An id that the caller chose may have characters with a special meaning in a path. Then there is no `Location`.
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte));
@@ -162,52 +171,53 @@ async fn edit(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(mut profile): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     super::saml::import_metadata(&mut profile, app.handle.view().get(&id))?;
     let warning = take_unchanged(&app.handle.view(), &id, &mut profile)?;
     let question = EditClient { id: id.clone(), profile: profile.into() };
-    let (client, receipt) = change(&app, admin, question, &wait).await?;
-    let warning = warning.or_else(|| super::saml::warning(&client));
+    let (client, receipt) = commit_change(&app, admin, question, &wait).await?;
+    let warning = warning.or_else(|| super::saml::attribute_warning(&client));
     Ok(with_warning(render(&app.handle.view(), &id, &client), &receipt, warning))
 }
 
-/// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnly::take`].
+/// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnly::strip_from`].
 fn take_unchanged(view: &View, id: &str, update: &mut Map<String, Value>) -> Result<Option<String>, ApiError> {
-    let current = render_one(view, id).map(fields_of);
+    let current = render_one(view, id).map(to_fields);
     if let Some(current) = &current {
         // A response summarizes concurrent or unreadable rules as one. Writing that summary back would replace them.
-        if READ_ONLY.is_copy(update) && RULE.iter().all(|name| update.get(*name) == current.get(*name)) {
-            update.retain(|name, _| !RULE.contains(&name.as_str()));
+        if READ_ONLY.is_copy(update) && RULE_FIELDS.iter().all(|name| update.get(*name) == current.get(*name)) {
+            update.retain(|name, _| !RULE_FIELDS.contains(&name.as_str()));
         }
     }
     if let Some(secret) = update.remove("client_secret").filter(|_| current.is_some()) {
         let hash = secret.as_str().map(|secret| <[u8; 32]>::from(Sha256::digest(secret.as_bytes())));
         let is_secret_or_null = hash.is_some() || secret.is_null();
         if !is_secret_or_null || hash != view.client_secret(id).map(|stored| stored.current) {
-            return Err(read_only::refusal("client_secret", Some("/api/admin/clients/{id}/secret")));
+            return Err(read_only::read_only_error("client_secret", Some("/api/admin/clients/{id}/secret")));
         }
     }
-    READ_ONLY.take(update, current.as_ref())
+    READ_ONLY.strip_from(update, current.as_ref())
 }
 
 async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, DeleteClient { id }, &wait).await
 }
 
-async fn rotate(
+async fn rotate_secret(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (NewClientCredentials { id, secret }, receipt) = change(&app, admin, RotateSecret { id }, &wait).await?;
+    let (NewClientCredentials { id, secret }, receipt) =
+        commit_change(&app, admin, RotateSecret { id }, &wait).await?;
     let mut response = with_receipt(ClientSecret { client_id: id, client_secret: secret }, &receipt);
     no_store(response.headers_mut());
     Ok(response)

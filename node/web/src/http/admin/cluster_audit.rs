@@ -11,10 +11,10 @@ use symbolon_api::audit::{AuditGap, GapKind, SilentNode};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_ANSWER_BYTES;
 use symbolon_core::state::NodeRecord;
-use symbolon_server_base::ports::{AuditSearch, LinePosition, OriginFilter, SearchableEntry};
+use symbolon_server_base::ports::{AuditPosition, AuditSearch, OriginFilter, SearchableEntry};
 use tokio::task::JoinSet;
 
-use super::audit_gaps::{self, Coverage, gap};
+use super::audit_gaps::{self, AuditCoverage, unbounded_gap};
 use super::filter_scan::FilterScan;
 use super::node_name::name_or_id;
 use crate::http::App;
@@ -92,7 +92,7 @@ pub(in crate::http) struct MergedAuditLog {
 struct NodeAuditResponse {
     lines: Vec<Value>,
     /// `None` if it was not requested, or the node runs an older build.
-    coverage: Option<Coverage>,
+    coverage: Option<AuditCoverage>,
     /// See [`MergedAuditLog::searched_since_ms`].
     #[serde(skip)]
     searched_since_ms: Option<i64>,
@@ -103,8 +103,8 @@ type NodeResponses = BTreeMap<NodeId, Result<NodeAuditResponse, String>>;
 impl AuditRequest {
     /// Whether an entry matches the filters that older builds ignore.
     pub(super) fn passes_newer_filters(&self, line: &Value) -> bool {
-        (!self.failures || SearchableEntry::of(line).is_failure())
-            && (self.users.is_empty() || SearchableEntry::of(line).involves(&self.users, &self.accounts))
+        (!self.failures || SearchableEntry::from_json(line).is_failure())
+            && (self.users.is_empty() || SearchableEntry::from_json(line).involves(&self.users, &self.accounts))
     }
 
     /// Whether the search is for an actor such as `node n2`, which stands for the receipts of that node's changes.
@@ -153,17 +153,22 @@ impl From<AuditRequest> for AuditSearch {
 
 impl MergedAuditLog {
     /// Adds a node's gaps or its failure, and returns its entries.
-    fn record(&mut self, app: &App, node: NodeId, answer: Result<NodeAuditResponse, String>) -> Vec<Value> {
+    fn record_response(
+        &mut self,
+        app: &App,
+        node: NodeId,
+        response: Result<NodeAuditResponse, String>,
+    ) -> Vec<Value> {
         let view = app.handle.view();
-        match answer {
+        match response {
             Ok(NodeAuditResponse { lines, coverage, searched_since_ms }) => {
-                let older = || vec![gap(&view, GapKind::OlderVersion, node)];
+                let older = || vec![unbounded_gap(&view, GapKind::OlderVersion, node)];
                 AuditGap::merge(&mut self.gaps, coverage.map_or_else(older, |coverage| coverage.gaps));
                 self.searched_since_ms = self.searched_since_ms.max(searched_since_ms);
                 lines
             }
             Err(why) => {
-                self.gaps.push(gap(&view, GapKind::Unreachable, node));
+                self.gaps.push(unbounded_gap(&view, GapKind::Unreachable, node));
                 self.silent.push(SilentNode {
                     node: node.to_string(),
                     name: name_or_id(&view, node).to_string(),
@@ -175,14 +180,14 @@ impl MergedAuditLog {
     }
 
     /// Sorts the entries, and removes copies and what is outside the requested range.
-    fn trim(&mut self, wanted: &AuditRequest) {
+    fn sort_and_trim(&mut self, wanted: &AuditRequest) {
         let MergedAuditLog { lines, gaps, searched_since_ms, .. } = self;
         gaps.retain(|gap| gap.overlaps(wanted.since_ms, wanted.until_ms));
         lines.retain(|line| wanted.is_before_end(line) && line["at_ms"].as_i64() >= *searched_since_ms);
         lines.sort_by_cached_key(|line| {
             let [at_ms, id] = ["at_ms", "id"].map(|name| line[name].as_i64().unwrap_or_default());
             // The author's own row precedes its copies.
-            (std::cmp::Reverse(LinePosition::new(at_ms, line["entry_id"].as_str(), id)), line["node"].is_string())
+            (std::cmp::Reverse(AuditPosition::new(at_ms, line["entry_id"].as_str(), id)), line["node"].is_string())
         });
         lines.dedup_by(|line, kept| line["entry_id"].is_string() && line["entry_id"] == kept["entry_id"]);
         lines.truncate(wanted.limit);
@@ -194,11 +199,11 @@ impl MergedAuditLog {
         let receipt = |line: &Value| ["node", "written_ms", "entries", "entry_id"].map(|name| line[name].to_string());
         let covered: BTreeSet<_> = self.lines.iter().filter_map(|line| change(line, "origin")).collect();
         let mut seen: BTreeSet<_> = self.lines.iter().map(receipt).collect();
-        let names = NodeNames::of(app);
-        for (node, answer) in query_nodes(app, nodes.clone(), &request).await {
-            let Ok(NodeAuditResponse { mut lines, .. }) = answer else {
+        let names = NodeNames::new(app);
+        for (node, response) in query_nodes(app, nodes.clone(), &request).await {
+            let Ok(NodeAuditResponse { mut lines, .. }) = response else {
                 nodes.remove(&node);
-                self.record(app, node, answer);
+                self.record_response(app, node, response);
                 continue;
             };
             for line in lines.iter_mut().filter(|line| line["written_ms"].is_i64() && line["entry_id"].is_null()) {
@@ -229,21 +234,21 @@ pub(in crate::http) async fn search_all(app: &Arc<App>, wanted: AuditRequest) ->
     let wanted = AuditRequest { authors: OriginFilter::This, replicated: true, ..wanted };
     let answers = query_members(app, &AuditRequest { coverage: true, ..wanted.clone() }).await;
     let mut answered: BTreeSet<NodeId> =
-        answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node).collect();
-    let coverages = answers.values().flatten().filter_map(|answer| answer.coverage.as_ref());
+        answers.iter().filter(|(_, response)| response.is_ok()).map(|(node, _)| *node).collect();
+    let coverages = answers.values().flatten().filter_map(|response| response.coverage.as_ref());
     let mut available = answered.clone();
     available.extend(coverages.flat_map(|coverage| &coverage.handed_over));
-    let gaps = audit_gaps::of_other_nodes(app, |node| answers.contains_key(node) || available.contains(node));
-    let (mut merged, names) = (MergedAuditLog { gaps, ..MergedAuditLog::default() }, NodeNames::of(app));
-    for (node, answer) in answers {
-        let (lines, node) = (merged.record(app, node, answer), node.to_string());
+    let gaps = audit_gaps::gaps_of_other_nodes(app, |node| answers.contains_key(node) || available.contains(node));
+    let (mut merged, names) = (MergedAuditLog { gaps, ..MergedAuditLog::default() }, NodeNames::new(app));
+    for (node, response) in answers {
+        let (lines, node) = (merged.record_response(app, node, response), node.to_string());
         merged.lines.extend(lines.into_iter().map(|line| names.with_node_name(&node, line)));
     }
-    merged.trim(&wanted);
+    merged.sort_and_trim(&wanted);
     for request in receipt_requests(app, &merged, &available, &wanted) {
         merged.add_receipts(app, &mut answered, request).await;
     }
-    merged.trim(&wanted);
+    merged.sort_and_trim(&wanted);
     // A replicated entry looks the same, whichever node returned it.
     for line in merged.lines.iter_mut().filter_map(Value::as_object_mut) {
         if line.contains_key("entry_id")
@@ -303,22 +308,25 @@ fn complete_since_ms(lines: &[Value]) -> Option<i64> {
 
 /// The latest lines of one node, as it holds them. `None` if no node has this name or id.
 pub(in crate::http) async fn search_one(app: &Arc<App>, node: &str, wanted: AuditRequest) -> Option<MergedAuditLog> {
-    let (names, wanted) = (NodeNames::of(app), AuditRequest { coverage: true, ..wanted });
+    let (names, wanted) = (NodeNames::new(app), AuditRequest { coverage: true, ..wanted });
     let own = app.handle.view().identity.node;
     let is_match = |id: &NodeId| names.matches(&id.to_string(), node);
-    let found = app.members.others().into_iter().chain([own]).find(is_match)?;
-    let (id, answer) = query_nodes(app, [found], &wanted).await.pop_first()?;
+    let found = app.members.other_members().into_iter().chain([own]).find(is_match)?;
+    let (id, response) = query_nodes(app, [found], &wanted).await.pop_first()?;
     let mut merged = MergedAuditLog::default();
-    merged.lines =
-        merged.record(app, id, answer).into_iter().map(|line| names.with_node_name(&id.to_string(), line)).collect();
-    merged.trim(&wanted);
+    merged.lines = merged
+        .record_response(app, id, response)
+        .into_iter()
+        .map(|line| names.with_node_name(&id.to_string(), line))
+        .collect();
+    merged.sort_and_trim(&wanted);
     Some(merged)
 }
 
 /// Asks this node and its peers, except those that are known to be unreachable.
 async fn query_members(app: &Arc<App>, wanted: &AuditRequest) -> NodeResponses {
-    let (own, peers) = (app.handle.view().identity.node, app.members.others());
-    let stats = if peers.is_empty() { None } else { app.handle.report().await };
+    let (own, peers) = (app.handle.view().identity.node, app.members.other_members());
+    let stats = if peers.is_empty() { None } else { app.handle.gossip_stats().await };
     let (down, up): (Vec<NodeId>, Vec<NodeId>) = peers.into_iter().partition(|node| {
         let peer = stats.as_ref().and_then(|stats| stats.peers.get(node));
         peer.is_some_and(|peer| peer.failures > 0 && peer.failures_unheard > 0)
@@ -339,19 +347,19 @@ async fn query_nodes(
         let (app, wanted) = (app.clone(), wanted.clone());
         tasks.spawn(async move {
             let late = |_| Err(format!("no response within {} s", NODE_TIMEOUT.as_secs()));
-            (node, tokio::time::timeout(NODE_TIMEOUT, search(&app, node, wanted)).await.unwrap_or_else(late))
+            (node, tokio::time::timeout(NODE_TIMEOUT, search_node(&app, node, wanted)).await.unwrap_or_else(late))
         });
     }
     // The tasks do not panic, so all answers arrive here.
     let mut answers = NodeResponses::new();
-    while let Some(answer) = tasks.join_next().await {
-        answers.extend(answer.ok());
+    while let Some(response) = tasks.join_next().await {
+        answers.extend(response.ok());
     }
     answers
 }
 
 /// Searches the log of one node.
-async fn search(app: &App, node: NodeId, wanted: AuditRequest) -> Result<NodeAuditResponse, String> {
+async fn search_node(app: &App, node: NodeId, wanted: AuditRequest) -> Result<NodeAuditResponse, String> {
     if node == app.handle.view().identity.node {
         let coverage = if wanted.coverage { Some(app.audit_coverage().await?) } else { None };
         return Ok(NodeAuditResponse {
@@ -361,17 +369,17 @@ async fn search(app: &App, node: NodeId, wanted: AuditRequest) -> Result<NodeAud
         });
     }
     let deadline_ms = app.clock.now().tick.0 + SCAN_MS;
-    let answer = fetch(app, node, &wanted).await?;
-    let is_older = wanted.coverage && answer.coverage.is_none();
-    if !is_older || answer.lines.iter().all(|line| wanted.passes_newer_filters(line)) {
+    let response = fetch_from_peer(app, node, &wanted).await?;
+    let is_older = wanted.coverage && response.coverage.is_none();
+    if !is_older || response.lines.iter().all(|line| wanted.passes_newer_filters(line)) {
         let searched_since_ms =
-            complete_since_ms(&answer.lines).filter(|_| is_truncated(&answer.lines, wanted.limit));
-        return Ok(NodeAuditResponse { searched_since_ms, ..answer });
+            complete_since_ms(&response.lines).filter(|_| is_truncated(&response.lines, wanted.limit));
+        return Ok(NodeAuditResponse { searched_since_ms, ..response });
     }
     let mut scan = FilterScan::new(&wanted);
     loop {
-        let page = fetch(app, node, &scan.request).await?;
-        let searched_since_ms = scan.examine(page.lines);
+        let page = fetch_from_peer(app, node, &scan.request).await?;
+        let searched_since_ms = scan.process_page(page.lines);
         if searched_since_ms.is_none() || app.clock.now().tick.0 >= deadline_ms {
             return Ok(NodeAuditResponse { lines: scan.found, coverage: None, searched_since_ms });
         }
@@ -379,18 +387,18 @@ async fn search(app: &App, node: NodeId, wanted: AuditRequest) -> Result<NodeAud
 }
 
 /// Sends one request to a peer.
-async fn fetch(app: &App, node: NodeId, wanted: &AuditRequest) -> Result<NodeAuditResponse, String> {
+async fn fetch_from_peer(app: &App, node: NodeId, wanted: &AuditRequest) -> Result<NodeAuditResponse, String> {
     let question = serde_json::to_vec(wanted).map_err(|problem| problem.to_string())?;
-    let json = app.members.ask(node, KIND, &question).await.map_err(|error| error.to_string())?;
-    let answer = match json.starts_with(b"[") {
+    let json = app.members.send_query(node, KIND, &question).await.map_err(|error| error.to_string())?;
+    let response = match json.starts_with(b"[") {
         true => {
             serde_json::from_slice(&json).map(|lines| NodeAuditResponse { lines, ..NodeAuditResponse::default() })
         }
         false => serde_json::from_slice(&json),
     };
-    let mut answer = answer.map_err(|problem| format!("the node's response is invalid: {problem}"))?;
-    answer.lines.retain(Value::is_object);
-    Ok(NodeAuditResponse { lines: wanted.check_range(answer.lines)?, ..answer })
+    let mut response = response.map_err(|problem| format!("the node's response is invalid: {problem}"))?;
+    response.lines.retain(Value::is_object);
+    Ok(NodeAuditResponse { lines: wanted.check_range(response.lines)?, ..response })
 }
 
 /// The names of nodes, by their ids.
@@ -403,7 +411,7 @@ struct NodeLabel {
 }
 
 impl NodeNames {
-    fn of(app: &App) -> NodeNames {
+    fn new(app: &App) -> NodeNames {
         let view = app.handle.view();
         let label = |node: NodeId, record: &NodeRecord| NodeLabel {
             name: record.name.clone(),

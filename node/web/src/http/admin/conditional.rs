@@ -24,7 +24,7 @@ impl From<PreconditionFailed> for ApiError {
 }
 
 /// The error for a change that lost against others, if the caller set no precondition.
-pub(in crate::http) fn conflict() -> ApiError {
+pub(in crate::http) fn conflict_error() -> ApiError {
     ApiError::new(409, "conflict", PreconditionFailed.to_string())
 }
 
@@ -34,11 +34,11 @@ pub(super) fn with_etag(view: &View, object: &EditTarget, body: impl Serialize) 
 }
 
 /// Finds an object by the first path parameter.
-type Lookup = Box<dyn Fn(&App, &str) -> Option<EditTarget>>;
+type TargetLookup = Box<dyn Fn(&App, &str) -> Option<EditTarget>>;
 
 /// The lookup for the object at or above a route's path.
-fn lookup(route: &str) -> Option<Lookup> {
-    let lookup: Lookup = match route.strip_prefix("/api/admin/")?.split('/').next()? {
+fn lookup_for_route(route: &str) -> Option<TargetLookup> {
+    let lookup: TargetLookup = match route.strip_prefix("/api/admin/")?.split('/').next()? {
         "role-groups" => Box::new(|_: &App, _: &str| Some(EditTarget::RoleGroups)),
         _ if !route.contains('{') => return None,
         "clients" => Box::new(|_: &App, id: &str| Some(EditTarget::App(id.to_owned()))),
@@ -46,9 +46,9 @@ fn lookup(route: &str) -> Option<Lookup> {
             Box::new(|app: &App, name: &str| Some(EditTarget::User(users::resolve_user(app, name.to_owned()))))
         }
         "groups" => Box::new(|app: &App, name: &str| Some(EditTarget::Group(names::group_key(app, name)))),
-        "settings" => Box::new(|_: &App, name: &str| settings::object(name).ok()),
+        "settings" => Box::new(|_: &App, name: &str| settings::edit_target(name).ok()),
         other => {
-            let (kind, _) = CollectionInfo::plain().find(|(kind, _)| kind.name == other)?;
+            let (kind, _) = CollectionInfo::crud_collections().find(|(kind, _)| kind.name == other)?;
             Box::new(move |_: &App, id: &str| Some(EditTarget::Plain(kind, id.to_owned())))
         }
     };
@@ -57,7 +57,7 @@ fn lookup(route: &str) -> Option<Lookup> {
 
 /// Whether a route's path is that of an editable object, and not one below it.
 pub(in crate::http) fn has_etag(route: &str) -> bool {
-    lookup(route).is_some() && !route.contains("}/")
+    lookup_for_route(route).is_some() && !route.contains("}/")
 }
 
 /// Reads the preconditions of a change. The core checks them at commit. They are also checked here, so that an
@@ -73,7 +73,9 @@ pub(super) fn preconditions(app: &App, parts: &Parts, target: &str) -> Result<Ve
         // A compressing proxy marks a tag as weak, but it still identifies the same values.
         let revision = |tag: &&str| tag.trim_start_matches("W/").trim_matches('"').to_owned();
         let revisions = (tags != ["*"]).then(|| tags.iter().map(revision).collect());
-        match lookup(parts.extensions.get().map_or("", MatchedPath::as_str)).and_then(|find| find(app, target)) {
+        match lookup_for_route(parts.extensions.get().map_or("", MatchedPath::as_str))
+            .and_then(|find| find(app, target))
+        {
             Some(object) => all.push(Precondition { object, revisions, must_match }),
             None if must_match && revisions.is_some() => {
                 return Err(ApiError::new(412, "precondition_failed", "this resource has no ETag: omit If-Match"));
@@ -113,5 +115,5 @@ pub(super) async fn atomically<T, F: Future<Output = Result<T, ApiError>>>(
             result => return result,
         }
     }
-    Err(conflict())
+    Err(conflict_error())
 }

@@ -12,20 +12,21 @@ use symbolon_api::configuration::{
 };
 use symbolon_core::admin::SectionUpdate;
 use symbolon_core::admin::apply::{
-    self, ApplySteps, MAX_OBJECTS, Object, Plan, Problem, ReleaseObjects, ReleaseSelection, Run, Step,
+    self, ApplyProblem, ApplyRun, ApplySteps, DesiredObject, MAX_OBJECTS, Plan, PlanStep, ReleaseObjects,
+    ReleaseSelection,
 };
 use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
 use symbolon_core::state::{ObjectKind, SectionName, View};
-use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, check_form};
+use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
-use super::routing::{Need, Routes, SETTINGS_NOT_RECENT};
-use super::{Admin, change, current_view, with_receipt};
-use crate::http::middleware::read::{self, Params, Wait};
+use super::routing::{Requirement, Routes, SETTINGS_NOT_RECENT};
+use super::{Admin, commit_change, current_view, with_receipt};
+use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::{response, schema_ref};
 use crate::http::{ApiError, App};
-use crate::settings::{Candidate, Mode, fields};
+use crate::settings::{SectionCandidate, UpdateMode, fields};
 
 /// Stands in for a secret without a value while its section is validated. The core never stores it.
 const PLACEHOLDER: &str = "placeholder";
@@ -35,27 +36,27 @@ pub(super) fn routes() -> Routes {
     let step = move || json!({ "object": example(), "digest": "create:5d41402abc4b2a76b9719d911017c592" });
     Routes::new()
         .at("/api/admin/configuration")
-        .get(export, Need::VIEW, |op| {
+        .get(export, Requirement::VIEW, |op| {
             op.summary("Exports users, groups, scopes, apps and settings, without secrets.")
-                .query(&[("no_users?", "Whether to leave out all users.", json!(true))])
+                .query_parameters(&[("no_users?", "Whether to leave out all users.", json!(true))])
                 .returns::<ConfigurationExport>(200)
         })
         .at("/api/admin/configuration/plan")
-        .post(plan, Need::VIEW, move |op| {
+        .post(plan, Requirement::VIEW, move |op| {
             op.summary("Lists the steps that would apply a configuration, without making them.")
                 .body::<PlanBody>(json!({ "name": "main", "objects": [example()] }))
                 .returns::<ConfigurationPlan>(200)
         })
         .at("/api/admin/configuration/apply")
-        .post(apply_steps, Need::CHANGE, move |op| {
+        .post(apply_steps, Requirement::CHANGE, move |op| {
             op.summary("Applies consecutive steps of a plan in one write.")
                 .with_write_concern()
                 .body::<ApplyBody>(json!({ "name": "main", "steps": [step()] }))
                 .errors(&[404, 409])
-                .responds(200, schema_ref("Receipt"))
+                .example_response(200, schema_ref("Receipt"))
         })
         .at("/api/admin/configuration/release")
-        .post(release, Need::CHANGE, |op| {
+        .post(release, Requirement::CHANGE, |op| {
             op.summary("Releases one object, or all, from a configuration.")
                 .body::<ReleaseBody>(json!({ "name": "main", "object": { "kind": "group", "name": "staff" } }))
                 .with_receipt(200, response::<ReleasedObjects>())
@@ -114,7 +115,7 @@ async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Re
 async fn apply_steps(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let path = request.uri().path().to_owned();
@@ -127,7 +128,7 @@ async fn apply_steps(
     let steps = steps.into_iter().take(apply::MAX_BATCH_STEPS + 1);
     let steps = steps.map(|step| Ok((validate_object(&view, &run.actor, step.object)?, step.digest)));
     let steps = steps.collect::<Result<_, Refusal>>()?;
-    match change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
+    match commit_change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
         Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
         Err(error) if error.message.split(':').next() == Some(ApplySteps::OUTDATED) => {
             Err(ApiError::with_message(409, "conflict", *error.reason))
@@ -139,7 +140,7 @@ async fn apply_steps(
 async fn release(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let path = request.uri().path().to_owned();
@@ -149,7 +150,8 @@ async fn release(
     if question.select(&view).objects.iter().any(|(kind, _)| *kind == ObjectKind::Settings) {
         admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
     }
-    let (ReleaseSelection { objects, has_more }, receipt) = change(&app, admin, question, &wait.or_brief()).await?;
+    let (ReleaseSelection { objects, has_more }, receipt) =
+        commit_change(&app, admin, question, &wait.or_brief()).await?;
     let released = objects.into_iter().map(|(kind, name)| ObjectName { kind: kind.name().into(), name }).collect();
     Ok(with_receipt(ReleasedObjects { released, has_more }, &receipt))
 }
@@ -158,15 +160,15 @@ fn parse_kind(name: &str) -> Result<ObjectKind, Refusal> {
     ObjectKind::parse(name).ok_or_else(|| Refusal::invalid("kind", "must be user, group, scope, app or settings"))
 }
 
-fn run(configuration: String, options: RunOptions, admin: &Admin) -> Run {
+fn run(configuration: String, options: RunOptions, admin: &Admin) -> ApplyRun {
     let RunOptions { adopt, delete, overwrite, same_users } = options;
-    Run { configuration, actor: admin.0.clone(), adopt, delete, overwrite, same_users }
+    ApplyRun { configuration, actor: admin.0.clone(), adopt, delete, overwrite, same_users }
 }
 
 /// Converts an object, and makes the checks that the core cannot make.
-fn validate_object(view: &View, actor: &Actor, sent: ConfigurationObject) -> Result<Object, Refusal> {
+fn validate_object(view: &View, actor: &Actor, sent: ConfigurationObject) -> Result<DesiredObject, Refusal> {
     let kind = parse_kind(&sent.kind)?;
-    let mut object = Object { secrets: sent.secrets, ..Object::new(kind, &sent.name, sent.fields) };
+    let mut object = DesiredObject { secrets: sent.secrets, ..DesiredObject::new(kind, &sent.name, sent.fields) };
     if kind == ObjectKind::Settings {
         // A plan would confirm a guessed secret to a token that cannot change the section.
         if let Actor::ApiToken(token) = actor
@@ -174,14 +176,14 @@ fn validate_object(view: &View, actor: &Actor, sent: ConfigurationObject) -> Res
         {
             object.secrets.values_mut().for_each(|secret| *secret = None);
         }
-        object.checked = section(view, &object);
+        object.checked = section_update(view, &object);
     } else {
         object.checked = check_password(&object).map(|()| None);
     }
     Ok(object)
 }
 
-fn section(view: &View, object: &Object) -> Result<Option<SectionUpdate>, Invalid> {
+fn section_update(view: &View, object: &DesiredObject) -> Result<Option<SectionUpdate>, Invalid> {
     let (Some(name), Some(stated)) = (SectionName::parse(&object.name), &object.fields) else { return Ok(None) };
     let mut values: BTreeMap<String, Value> = stated.clone().into_iter().collect();
     for field in fields(&name) {
@@ -199,22 +201,22 @@ fn section(view: &View, object: &Object) -> Result<Option<SectionUpdate>, Invali
     for (key, secret) in &object.secrets {
         values.insert(key.clone(), secret.as_ref().map_or(PLACEHOLDER, |secret| secret.as_str()).into());
     }
-    Ok(Some(Candidate::resolve(view, &name, &values, Mode::Replace)?.into_update()))
+    Ok(Some(SectionCandidate::resolve(view, &name, &values, UpdateMode::Replace)?.into_update()))
 }
 
-fn check_password(object: &Object) -> Result<(), Invalid> {
+fn check_password(object: &DesiredObject) -> Result<(), Invalid> {
     match (object.secrets.get("password"), object.secrets.get("password_hash")) {
         (Some(_), Some(_)) => Err(Invalid::new("password", "set either password or password_hash, not both")),
         (Some(Some(password)), _) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
             Err(Invalid::new("password", format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long")))
         }
-        (_, Some(Some(hash))) => check_form(hash).map_err(|problem| Invalid::new("password_hash", problem)),
+        (_, Some(Some(hash))) => validate_hash(hash).map_err(|problem| Invalid::new("password_hash", problem)),
         _ => Ok(()),
     }
 }
 
 fn render(plan: Plan) -> ConfigurationPlan {
-    let step = |(index, step): (Option<usize>, Step)| PlannedStep {
+    let step = |(index, step): (Option<usize>, PlanStep)| PlannedStep {
         index,
         kind: step.kind.name().into(),
         name: step.name,
@@ -223,7 +225,7 @@ fn render(plan: Plan) -> ConfigurationPlan {
         notes: step.notes.into_iter().map(|(code, subject)| StepNote { code: code.into(), subject }).collect(),
         digest: step.digest,
     };
-    let problem = |Problem { index, kind, name, refusal }| {
+    let problem = |ApplyProblem { index, kind, name, refusal }| {
         let message = refusal.to_string();
         let missing = match refusal {
             Refusal::NotFound { what: "group" | "user" | "scope", name } => Some(name),

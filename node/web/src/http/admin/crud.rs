@@ -12,17 +12,17 @@ use symbolon_core::state::{CollectionInfo, CrudOperations, View};
 use super::conditional::with_etag;
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes};
-use super::{Admin, apply_change, change, not_found, with_receipt};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
-use crate::http::middleware::reply::fields_of;
+use super::routing::{Requirement, Routes};
+use super::{Admin, apply_change, commit_change, not_found, with_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
+use crate::http::middleware::reply::to_fields;
 use crate::http::openapi::{request_schema_name, response_schema_name, schema_ref};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
 
 pub(super) fn routes() -> Routes {
-    CollectionInfo::plain().fold(Routes::new(), |router, (kind, plain)| {
+    CollectionInfo::crud_collections().fold(Routes::new(), |router, (kind, plain)| {
         let list = move |State(app): State<Arc<App>>, _: Admin, page: Page| async move {
             list(&app.handle.view(), kind, plain, page)
         };
@@ -37,21 +37,21 @@ pub(super) fn routes() -> Routes {
         let remove = move |State(app): State<Arc<App>>, admin: Admin, PathParams(id): PathParams, Params(wait)| async move {
             apply_change(&app, admin, RemoveItem { kind, id }, &wait).await
         };
-        let write = Need::of_target(kind.guard);
+        let write = Requirement::for_target(kind.guard);
         let (noun, entry) = (move || plain.noun.replace('-', " "), move || schema_ref(&response_schema_name(plain.noun)));
         router
             .at(&format!("/api/admin/{}", kind.name))
-            .get(list, Need::VIEW, move |op| {
-                op.summary(&format!("Lists {}.", kind.name.replace('_', " "))).paged(kind.name, entry())
+            .get(list, Requirement::VIEW, move |op| {
+                op.summary(&format!("Lists {}.", kind.name.replace('_', " "))).paginated(kind.name, entry())
             })
             .at(&format!("/api/admin/{}/{{id}}", kind.name))
-            .get(show, Need::VIEW, move |op| {
-                op.summary(&format!("Returns the {}.", noun())).errors(&[404]).responds(200, entry())
+            .get(show, Requirement::VIEW, move |op| {
+                op.summary(&format!("Returns the {}.", noun())).errors(&[404]).example_response(200, entry())
             })
             .put_and_patch(put, write, move |op| {
                 let updates = "updates the specified fields. A `null` value removes a field.";
                 op.summary(&format!("Creates the {}, or {updates}", noun()))
-                    .json(schema_ref(&request_schema_name(plain.noun)), (plain.sample)(1))
+                    .json_body(schema_ref(&request_schema_name(plain.noun)), (plain.sample)(1))
                     .with_receipt(200, entry())
             })
             .delete(remove, write, move |op| op.summary(&format!("Deletes the {}.", noun())).errors(&[404, 409]).empty_or_receipt())
@@ -66,7 +66,7 @@ fn list(view: &View, kind: &CollectionInfo, plain: &CrudOperations, page: Page) 
 /// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
 fn render_entry(view: &View, kind: &CollectionInfo, plain: &CrudOperations, id: &str) -> Option<PlainEntry> {
     let fields = (plain.render)(view.value(kind.collection, id)?);
-    fields.is_object().then(|| PlainEntry { id: id.to_owned(), fields: fields_of(fields) })
+    fields.is_object().then(|| PlainEntry { id: id.to_owned(), fields: to_fields(fields) })
 }
 
 async fn put(
@@ -75,10 +75,10 @@ async fn put(
     kind: &'static CollectionInfo,
     id: String,
     mut fields: Map<String, Value>,
-    wait: Wait,
+    wait: WaitParams,
 ) -> Result<Response, ApiError> {
-    READ_ONLY.take(&mut fields, Some(&fields_of(json!({ "id": id }))))?;
+    READ_ONLY.strip_from(&mut fields, Some(&to_fields(json!({ "id": id }))))?;
     let question = PutItem { kind, id: id.clone(), fields: fields.into() };
-    let (fields, receipt) = change(&app, admin, question, &wait).await?;
-    Ok(with_receipt(PlainEntry { id, fields: fields_of(fields) }, &receipt))
+    let (fields, receipt) = commit_change(&app, admin, question, &wait).await?;
+    Ok(with_receipt(PlainEntry { id, fields: to_fields(fields) }, &receipt))
 }

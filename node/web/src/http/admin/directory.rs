@@ -14,16 +14,16 @@ use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
 use super::Admin;
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 /// The request waits this long for the result. A longer recheck continues in the background.
-const WAIT: Duration = Duration::from_secs(8);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().at("/api/admin/directory/recheck").post(recheck, Need::CHANGE, |op| {
+    Routes::new().at("/api/admin/directory/recheck").post(recheck, Requirement::CHANGE, |op| {
         op.summary(
             "Signs out users whose directory account is locked or removed, and updates the groups of the others.",
         )
@@ -39,7 +39,7 @@ async fn recheck(
     uri: Uri,
     Json(body): Json<RecheckBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    // The body may have arrived late, and the survey runs before the core authorizes the first change.
+    // The body may have arrived late, and the account scan runs before the core authorizes the first change.
     admin.require(&app, uri.path(), &[Permission::Change])?;
     if app.handle.view().directory().is_none() {
         let why = "no directory is configured on this node: set directory.urls and directory.people";
@@ -49,9 +49,9 @@ async fn recheck(
     let (sender, result) = oneshot::channel();
     task::spawn(async move {
         let _permit = permit;
-        sender.send(app.recheck(admin.principal(), body.accept_missing).await).ok();
+        sender.send(app.recheck_directory(admin.principal(), body.accept_missing).await).ok();
     });
-    match tokio::time::timeout(WAIT, result).await {
+    match tokio::time::timeout(RESULT_TIMEOUT, result).await {
         Ok(result) => Ok(to_json(result.ok().flatten().ok_or(LoginFault::NotReady)?)),
         Err(_) => Ok(to_json(RecheckResult::default())),
     }

@@ -8,16 +8,16 @@ use hyper::StatusCode;
 use symbolon_api::users::PasswordLink;
 use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
 
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use super::users::resolve_user;
-use super::{Admin, IssuedLink, change};
+use super::{Admin, IssuedLink, commit_change};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{PathParams, Wait};
+use crate::http::middleware::read::{PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().at("/api/admin/users/{name}/enrollment-link").post(create, Need::CHANGE, |op| {
+    Routes::new().at("/api/admin/users/{name}/enrollment-link").post(create, Requirement::CHANGE, |op| {
         op.summary(
             "Creates a single-use link, valid for one day, that lets a user set up the second factor that a \
                  policy requires. The user still has to sign in.",
@@ -43,7 +43,7 @@ async fn create(
 /// Makes an enrolment link. It is never emailed, because access to the mailbox already allows a password reset.
 pub(in crate::http) async fn enrolment_link_for(app: &App, admin: Admin, user: &str) -> Result<IssuedLink, ApiError> {
     let question = MakeEnrolmentLink { user: user.to_owned(), maker: admin.0.clone() };
-    let (link, _) = change(app, admin, question, &Wait::default()).await?;
+    let (link, _) = commit_change(app, admin, question, &WaitParams::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
     Ok(IssuedLink { address: Some(link.address), expires: link.expires, mailed_to: None })
 }

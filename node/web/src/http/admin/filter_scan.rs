@@ -24,7 +24,7 @@ impl FilterScan {
 
     /// Examines the response to [`FilterScan::request`]. Returns `None` if the search is complete, and otherwise the
     /// time since which all entries have been examined.
-    pub(super) fn examine(&mut self, page: Vec<Value>) -> Option<i64> {
+    pub(super) fn process_page(&mut self, page: Vec<Value>) -> Option<i64> {
         let is_last = page.len() < MAX_LINES && !is_truncated(&page, MAX_LINES);
         let (oldest_ms, former_id) = (page.last().and_then(|line| line["at_ms"].as_i64()), self.last_id);
         // Pages overlap, because a request can only name a time.
@@ -62,7 +62,7 @@ mod tests {
         for (entries_per_ms, limit) in [(1, 100), (7, 100), (500, 100), (7, 5), (7, 1)] {
             let mut scan = FilterScan::new(&AuditRequest { failures: true, limit, ..AuditRequest::default() });
             let failures = (1..=8).rev().map(|number| number * 400);
-            while let Some(since_ms) = scan.examine(page(&scan.request, entries_per_ms)) {
+            while let Some(since_ms) = scan.process_page(page(&scan.request, entries_per_ms)) {
                 let mut examined = failures.clone().filter(|id| id / entries_per_ms >= since_ms);
                 assert!(examined.all(|id| scan.found.iter().any(|line| line["id"] == id)), "{since_ms}");
             }
@@ -74,6 +74,6 @@ mod tests {
     #[test]
     fn scan_ends_if_more_than_a_page_of_entries_share_a_timestamp() {
         let mut scan = FilterScan::new(&AuditRequest { failures: true, limit: 100, ..AuditRequest::default() });
-        assert!((0..10).any(|_| scan.examine(page(&scan.request, 2000)).is_none()));
+        assert!((0..10).any(|_| scan.process_page(page(&scan.request, 2000)).is_none()));
     }
 }

@@ -14,10 +14,10 @@ use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes};
-use super::{Admin, apply_change, change, not_found, receipt_response, users, with_receipt};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
-use crate::http::middleware::reply::fields_of;
+use super::routing::{Requirement, Routes};
+use super::{Admin, apply_change, commit_change, not_found, receipt_response, users, with_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
+use crate::http::middleware::reply::to_fields;
 use crate::http::openapi::schema_ref;
 use crate::http::{ApiError, App};
 
@@ -36,26 +36,30 @@ const READ_ONLY: ReadOnly = ReadOnly {
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/groups")
-        .get(list, Need::VIEW, |op| op.summary("Lists groups.").paged("groups", schema_ref("Group")))
+        .get(list, Requirement::VIEW, |op| op.summary("Lists groups.").paginated("groups", schema_ref("Group")))
         .at("/api/admin/groups/{name}")
-        .get(show, Need::VIEW, |op| {
-            op.summary("Returns the group.").errors(&[404]).responds(200, schema_ref("Group"))
+        .get(show, Requirement::VIEW, |op| {
+            op.summary("Returns the group.").errors(&[404]).example_response(200, schema_ref("Group"))
         })
-        .put_and_patch(edit, Need::CHANGE, |op| {
+        .put_and_patch(edit, Requirement::CHANGE, |op| {
             op.summary("Creates the group, or updates the specified fields. A `null` value removes a field.")
-                .json(schema_ref("GroupProfile"), json!({ "claims": { "role": ["writer"] } }))
+                .json_body(schema_ref("GroupProfile"), json!({ "claims": { "role": ["writer"] } }))
                 .with_receipt(200, schema_ref("Group"))
         })
-        .delete(delete, Need::CHANGE, |op| op.summary("Deletes the group.").errors(&[404, 409]).empty_or_receipt())
+        .delete(delete, Requirement::CHANGE, |op| {
+            op.summary("Deletes the group.").errors(&[404, 409]).empty_or_receipt()
+        })
         .at("/api/admin/groups/{name}/members")
-        .get(list_members, Need::VIEW, |op| {
-            op.summary("Lists the users who belong to a group.").errors(&[404]).paged("members", schema_ref("User"))
+        .get(list_members, Requirement::VIEW, |op| {
+            op.summary("Lists the users who belong to a group.")
+                .errors(&[404])
+                .paginated("members", schema_ref("User"))
         })
         .at("/api/admin/role-groups")
-        .get(show_roles, Need::VIEW, |op| {
+        .get(show_roles, Requirement::VIEW, |op| {
             op.summary("Returns the groups that confer roles.").returns::<RoleGroupNames>(200)
         })
-        .put(set_roles, Need::ADMINISTRATORS, |op| {
+        .put(set_roles, Requirement::ADMINISTRATORS, |op| {
             op.summary("Changes the groups that confer roles on all nodes.")
                 .body::<RoleGroupNames>(json!({ "helper_group": "helpdesk" }))
                 .errors(&[404])
@@ -73,7 +77,7 @@ async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {
 async fn set_roles(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(RoleGroupNames { admin_group, helper_group }): Json<RoleGroupNames>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_brief()).await
@@ -84,7 +88,7 @@ fn render(view: &View, name: &str, group: &Group) -> GroupResponse {
         name: name.to_owned(),
         current_name: current_name(view, Namespace::Groups, name),
         aliases: aliases(view, Namespace::Groups, name),
-        profile: fields_of(group),
+        profile: to_fields(group),
     }
 }
 
@@ -121,7 +125,7 @@ async fn edit(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     headers: HeaderMap,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
@@ -129,15 +133,15 @@ async fn edit(
     if let Some(Value::String(repeated)) = fields.get_mut("name") {
         *repeated = group_key(&app, repeated);
     }
-    let mut current = fields_of(render(&app.handle.view(), &name, &Group::default()));
+    let mut current = to_fields(render(&app.handle.view(), &name, &Group::default()));
     if fields.contains_key("members") {
         current.insert("members".into(), members(&app.handle.view(), &name, "").collect());
     }
-    READ_ONLY.take(&mut fields, Some(&current))?;
+    READ_ONLY.strip_from(&mut fields, Some(&current))?;
     let question = EditGroup { name: name.clone(), fields: fields.into() };
     let (group, receipt) = match headers.contains_key(header::IF_NONE_MATCH) {
-        true => change(&app, admin, AddGroup(question), &wait).await?,
-        false => change(&app, admin, question, &wait).await?,
+        true => commit_change(&app, admin, AddGroup(question), &wait).await?,
+        false => commit_change(&app, admin, question, &wait).await?,
     };
     Ok(with_receipt(render(&app.handle.view(), &name, &group), &receipt))
 }
@@ -146,10 +150,10 @@ async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
-    let ((), receipt) = change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
+    let ((), receipt) = commit_change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
     Ok(receipt_response(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
 }
 

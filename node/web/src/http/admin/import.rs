@@ -15,11 +15,11 @@ use symbolon_core::request::{
 use symbolon_core::state::{Permission, TokenGrant};
 
 use super::import_batches::{
-    MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, question_of, report_of, report_shared_emails, split_import,
+    MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, report_shared_emails, split_import, to_api_report, to_core_import,
 };
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use super::{Admin, current_view, with_receipt};
-use crate::http::middleware::read::{self, Params, Wait};
+use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -31,13 +31,13 @@ pub(super) fn routes() -> Routes {
     let example = || json!({ "options": { "source": "csv" }, "records": { "users": [{ "name": "grace" }] } });
     Routes::new()
         .at("/api/admin/import")
-        .post(write_route, Need::CHANGE, move |op| {
+        .post(write_route, Requirement::CHANGE, move |op| {
             op.summary("Imports up to 250 records in one write, or none if any of them has an error.")
                 .body::<ImportRequest>(example())
                 .with_receipt(200, response::<ImportReport>())
         })
         .at("/api/admin/import/plan")
-        .post(plan_route, Need::CHANGE, move |op| {
+        .post(plan_route, Requirement::CHANGE, move |op| {
             op.summary("Reports what importing a batch of records would do, including its errors.")
                 .body::<ImportRequest>(example())
                 .returns::<ImportReport>(200)
@@ -45,14 +45,14 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn plan_route(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Result<Response, ApiError> {
-    let (_, report) = plan_batch(&app, &admin, question_of(read::json(request, MAX_BODY_BYTES).await?)).await?;
-    Ok(to_json(report_of(report)).into_response())
+    let (_, report) = plan_batch(&app, &admin, to_core_import(read::json(request, MAX_BODY_BYTES).await?)).await?;
+    Ok(to_json(to_api_report(report)).into_response())
 }
 
 async fn write_route(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let (report, receipt) = write_batch(&app, &admin, read::json(request, MAX_BODY_BYTES).await?, &wait).await?;
@@ -83,7 +83,7 @@ pub(in crate::http) async fn run(
     let mut report = ImportReport::default();
     for batch in batches {
         // Another node may receive the request that invites these users.
-        report.add(write_batch(app, admin, batch, &Wait::default().or_brief()).await?.0);
+        report.add(write_batch(app, admin, batch, &WaitParams::default().or_brief()).await?.0);
     }
     Ok(report)
 }
@@ -102,7 +102,7 @@ async fn plan_all(
     };
     let mut report = ImportReport::default();
     for batch in &batches {
-        report.add(report_of(plan_batch(app, admin, question_of(batch.clone())).await?.1));
+        report.add(to_api_report(plan_batch(app, admin, to_core_import(batch.clone())).await?.1));
     }
     report_shared_emails(&batches, &mut report);
     Ok((batches, report))
@@ -114,7 +114,7 @@ async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import,
     if import.options.administrators {
         let needed = [Permission::Granted(TokenGrant::Administrators)];
         let allowed = admin.principal().require(&app.handle.view(), app.now(), &needed);
-        allowed.map_err(|refusal| refuse(app, &admin.0, import.subject(), refusal))?;
+        allowed.map_err(|refusal| audit_import_refusal(app, &admin.0, import.subject(), refusal))?;
     }
     if import.records.users.iter().filter(|user| user.password.is_some()).count() > MAX_PLAIN_PASSWORDS {
         let problem = format!("a batch can have at most {MAX_PLAIN_PASSWORDS} plain passwords");
@@ -132,9 +132,9 @@ async fn write_batch(
     app: &App,
     admin: &Admin,
     request: ImportRequest,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<(ImportReport, Receipt), ApiError> {
-    let (mut import, planned) = plan_batch(app, admin, question_of(request)).await?;
+    let (mut import, planned) = plan_batch(app, admin, to_core_import(request)).await?;
     // One password at a time, so that sign-ins never queue behind an import.
     for position in planned.unhashed.into_iter().filter(|_| planned.errors.is_empty()) {
         let user = &mut import.records.users[position];
@@ -146,12 +146,12 @@ async fn write_batch(
     }
     let (actor, source) = (&admin.0, import.subject());
     let (answer, receipt) =
-        app.ask_replica(actor.clone(), OnBehalfOf(admin.principal(), import), wait.concern()).await?;
-    Ok((report_of(answer.map_err(|refusal| refuse(app, actor, source, refusal))?), receipt))
+        app.execute_on_replica(actor.clone(), OnBehalfOf(admin.principal(), import), wait.write_concern()).await?;
+    Ok((to_api_report(answer.map_err(|refusal| audit_import_refusal(app, actor, source, refusal))?), receipt))
 }
 
 /// Records a refusal in the audit log.
-fn refuse(app: &App, actor: &Actor, source: String, refusal: Refusal) -> ApiError {
+fn audit_import_refusal(app: &App, actor: &Actor, source: String, refusal: Refusal) -> ApiError {
     app.note_error(actor, Import::NAME, source, &refusal.message());
     refusal.into()
 }

@@ -21,7 +21,7 @@ pub(super) const MAX_BODY_BYTES: usize = 1 << 20;
 pub(super) const MAX_PLAIN_PASSWORDS: usize = 50;
 
 /// Fills batches in order.
-struct Splitter {
+struct BatchSplitter {
     /// A request without records.
     empty: ImportRequest,
     /// The size that the records of a batch may have, as JSON.
@@ -38,7 +38,7 @@ fn json_bytes(value: &impl Serialize) -> usize {
     serde_json::to_vec(value).map_or(usize::MAX, |json| Zeroizing::new(json).len())
 }
 
-impl Splitter {
+impl BatchSplitter {
     /// The batch that has room for this record.
     fn batch_for(&mut self, record: &impl Serialize, location: &str, has_password: bool) -> &mut Records {
         let (bytes, passwords) = (json_bytes(record).saturating_add(1), usize::from(has_password));
@@ -69,7 +69,7 @@ pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<Imp
     let empty = ImportRequest { options: options.clone(), records: Records::default(), partial: true };
     let (room_bytes, batches) = (MAX_BODY_BYTES.saturating_sub(json_bytes(&empty)), vec![empty.clone()]);
     let mut splitter =
-        Splitter { empty, room_bytes, batches, records: 0, passwords: 0, bytes: 0, errors: Vec::new() };
+        BatchSplitter { empty, room_bytes, batches, records: 0, passwords: 0, bytes: 0, errors: Vec::new() };
     for scope in records.scopes {
         splitter.batch_for(&scope, &scope.name, false).scopes.push(scope);
     }
@@ -82,10 +82,10 @@ pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<Imp
     for app in records.apps {
         splitter.batch_for(&app, &app.location, false).apps.push(app);
     }
-    let (Splitter { batches, mut errors, .. }, options) = (splitter, options_of(options.clone()));
+    let (BatchSplitter { batches, mut errors, .. }, options) = (splitter, to_core_options(options.clone()));
     let mut consistency = ConsistencyChecker::new(&options);
-    batches.iter().for_each(|batch| consistency.add(&records_of(batch.records.clone())));
-    errors.extend(consistency.finish(true).into_iter().map(note_of));
+    batches.iter().for_each(|batch| consistency.add(&to_core_records(batch.records.clone())));
+    errors.extend(consistency.finish(true).into_iter().map(to_api_note));
     errors.truncate(ImportReport::MAX_ERRORS);
     if errors.is_empty() { Ok(batches) } else { Err(errors) }
 }
@@ -94,7 +94,7 @@ pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<Imp
 /// cannot find them all, because the other batches are not written yet.
 pub fn report_shared_emails(batches: &[ImportRequest], report: &mut ImportReport) {
     let Some(first) = batches.first().filter(|_| report.users.created > 0) else { return };
-    let options = options_of(first.options.clone());
+    let options = to_core_options(first.options.clone());
     let mut by_address = BTreeMap::<_, Vec<_>>::new();
     for user in batches.iter().flat_map(|batch| &batch.records.users) {
         let email = user.profile.get("email").and_then(|email| email.as_str());
@@ -114,11 +114,11 @@ pub fn report_shared_emails(batches: &[ImportRequest], report: &mut ImportReport
     }
 }
 
-pub(super) fn question_of(ImportRequest { options, records, partial }: ImportRequest) -> Import {
-    Import { options: options_of(options), records: records_of(records), is_partial: partial }
+pub(super) fn to_core_import(ImportRequest { options, records, partial }: ImportRequest) -> Import {
+    Import { options: to_core_options(options), records: to_core_records(records), is_partial: partial }
 }
 
-fn options_of(options: ImportOptions) -> Options {
+fn to_core_options(options: ImportOptions) -> Options {
     Options {
         source: options.source,
         administrators: options.administrators,
@@ -128,19 +128,19 @@ fn options_of(options: ImportOptions) -> Options {
     }
 }
 
-fn records_of(Records { scopes, groups, apps, users }: Records) -> import::Records {
+fn to_core_records(Records { scopes, groups, apps, users }: Records) -> import::Records {
     let groups = groups.into_iter();
     import::Records {
         scopes: scopes.into_iter().map(|scope| (scope.name, scope.description)).collect(),
         groups: groups
             .map(|group| GroupRecord { location: group.location, name: group.name, profile: group.profile.into() })
             .collect(),
-        users: users.into_iter().map(user_of).collect(),
-        apps: apps.into_iter().map(app_of).collect(),
+        users: users.into_iter().map(to_user_record).collect(),
+        apps: apps.into_iter().map(to_app_record).collect(),
     }
 }
 
-fn user_of(user: ImportedUser) -> UserRecord {
+fn to_user_record(user: ImportedUser) -> UserRecord {
     UserRecord {
         location: user.location,
         name: user.name,
@@ -159,28 +159,28 @@ fn user_of(user: ImportedUser) -> UserRecord {
             digits: totp.digits,
             period_s: totp.period,
         }),
-        passkeys: user.passkeys.into_iter().map(passkey_of).collect(),
+        passkeys: user.passkeys.into_iter().map(to_passkey_record).collect(),
         needs_link: user.needs_link,
         denied_apps: user.denied_apps,
     }
 }
 
-fn passkey_of(passkey: ImportedPasskey) -> PasskeyRecord {
+fn to_passkey_record(passkey: ImportedPasskey) -> PasskeyRecord {
     let ImportedPasskey { name, credential_id, public_key, user_handle, rp_id, second_factor, synced } = passkey;
     PasskeyRecord { name, credential_id, public_key, user_handle, rp_id, second_factor, synced }
 }
 
-fn app_of(app: ImportedApp) -> AppRecord {
+fn to_app_record(app: ImportedApp) -> AppRecord {
     let ImportedApp { location, client_id, profile, secret, secret_hash, everyone, groups, second_factor } = app;
     let groups = (!everyone).then_some(groups);
     AppRecord { location, client_id, profile: profile.into(), secret, secret_hash, groups, second_factor }
 }
 
-fn note_of(RecordError { location, message }: RecordError) -> Note {
+fn to_api_note(RecordError { location, message }: RecordError) -> Note {
     Note { location, message }
 }
 
-pub(super) fn report_of(report: Report) -> ImportReport {
+pub(super) fn to_api_report(report: Report) -> ImportReport {
     let counts = |Counts { created, existing, already_imported, skipped }| ImportCounts {
         created,
         existing,
@@ -199,7 +199,7 @@ pub(super) fn report_of(report: Report) -> ImportReport {
         apps: counts(report.apps),
         scopes: counts(report.scopes),
         has_changes: report.has_changes,
-        errors: report.errors.into_iter().take(ImportReport::MAX_ERRORS).map(note_of).collect(),
+        errors: report.errors.into_iter().take(ImportReport::MAX_ERRORS).map(to_api_note).collect(),
         notices: report.notices.into_iter().map(notice).collect(),
         joinable_groups: report.joinable_groups,
     }

@@ -17,7 +17,7 @@ use crate::http::middleware::read::{self, MAX_JSON_BYTES};
 use crate::http::openapi::{AcceptedInput, Operation};
 
 static ROUTES: LazyLock<Vec<AcceptedInput>> =
-    LazyLock::new(|| super::operations().iter().map(Operation::input).collect());
+    LazyLock::new(|| super::operations().iter().map(Operation::accepted_input).collect());
 
 /// Parameters that HTTP clients add to bypass caches.
 const CACHE_BUSTERS: [&str; 9] = ["_", "_t", "t", "ts", "timestamp", "cb", "cachebust", "cachebuster", "nocache"];
@@ -26,10 +26,10 @@ const CACHE_BUSTERS: [&str; 9] = ["_", "_t", "t", "ts", "timestamp", "cb", "cach
 #[derive(Clone)]
 struct UnexpectedInput(String);
 
-/// Marks a request that has unexpected input. [`check`] refuses it later, because authorization errors come first.
-pub(in crate::http) async fn inspect(request: Request, next: Next) -> Response {
+/// Marks a request that has unexpected input. [`reject_unexpected`] refuses it later, because authorization errors come first.
+pub(in crate::http) async fn flag_unexpected(request: Request, next: Next) -> Response {
     let (mut parts, mut body) = request.into_parts();
-    if let Some(route) = route_of(&parts) {
+    if let Some(route) = accepted_input(&parts) {
         let mut problem = check_query(route, &mut parts.uri).err();
         if problem.is_none() && !route.has_body && !is_redundant_body(route, std::mem::take(&mut body)).await {
             problem = Some("this route accepts no request body".to_owned());
@@ -41,15 +41,15 @@ pub(in crate::http) async fn inspect(request: Request, next: Next) -> Response {
     next.run(Request::from_parts(parts, body)).await
 }
 
-/// Refuses a request that [`inspect`] marked. Every extractor that authorizes an admin route calls this.
-pub(super) fn check(parts: &Parts) -> Result<(), ApiError> {
+/// Refuses a request that [`flag_unexpected`] marked. Every extractor that authorizes an admin route calls this.
+pub(super) fn reject_unexpected(parts: &Parts) -> Result<(), ApiError> {
     match parts.extensions.get() {
         Some(UnexpectedInput(problem)) => Err(ApiError::new(400, "invalid", problem.as_str())),
         None => Ok(()),
     }
 }
 
-fn route_of(parts: &Parts) -> Option<&'static AcceptedInput> {
+fn accepted_input(parts: &Parts) -> Option<&'static AcceptedInput> {
     let path = parts.extensions.get::<MatchedPath>()?.as_str();
     let method = if parts.method == Method::HEAD { "GET" } else { parts.method.as_str() };
     ROUTES.iter().find(|route| route.path == path && route.method.eq_ignore_ascii_case(method))

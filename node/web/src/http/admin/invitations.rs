@@ -13,10 +13,10 @@ use symbolon_core::state::{InvitationUse, UserInvitation, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, action};
-use super::{Admin, change, not_found, receipt_response, with_receipt};
+use super::routing::{Requirement, Routes, describe_action};
+use super::{Admin, commit_change, not_found, receipt_response, with_receipt};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -28,10 +28,10 @@ pub(super) fn routes() -> Routes {
         || json!({ "description": "New colleagues", "expires_in_s": 86400, "max_uses": 5, "groups": ["staff"] });
     Routes::new()
         .at("/api/admin/invitations")
-        .get(list, Need::VIEW, |op| {
-            op.summary("Lists reusable invitation links.").paged("invitations", response::<InvitationResponse>())
+        .get(list, Requirement::VIEW, |op| {
+            op.summary("Lists reusable invitation links.").paginated("invitations", response::<InvitationResponse>())
         })
-        .post(create, Need::CHANGE, move |op| {
+        .post(create, Requirement::CHANGE, move |op| {
             op.summary(
                 "Creates a link with which visitors create their own accounts. The link is returned only once.",
             )
@@ -40,18 +40,23 @@ pub(super) fn routes() -> Routes {
             .with_receipt(201, response::<CreatedInvitation>())
         })
         .at("/api/admin/invitations/{id}")
-        .get(show, Need::VIEW, |op| {
+        .get(show, Requirement::VIEW, |op| {
             op.summary("Returns an invitation, without its link.").errors(&[404]).returns::<InvitationResponse>(200)
         })
         .delete(
             revoke,
-            Need::CHANGE,
-            action("Revokes an invitation link. Users who have joined keep their accounts."),
+            Requirement::CHANGE,
+            describe_action("Revokes an invitation link. Users who have joined keep their accounts."),
         )
 }
 
 /// An invitation as the API and the console show it.
-pub(in crate::http) fn describe(view: &View, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationResponse {
+pub(in crate::http) fn describe_invitation(
+    view: &View,
+    id: &str,
+    invitation: &UserInvitation,
+    now: Wall,
+) -> InvitationResponse {
     let joined = |one: &InvitationUse| JoinedUser {
         username: one.user.clone(),
         sub: one.sub.to_string(),
@@ -71,7 +76,7 @@ pub(in crate::http) fn describe(view: &View, id: &str, invitation: &UserInvitati
         groups,
         max_uses: invitation.max_uses,
         uses: users.len(),
-        excess_uses: invitation.excess(users.len()),
+        excess_uses: invitation.excess_uses(users.len()),
         users,
     }
 }
@@ -79,25 +84,25 @@ pub(in crate::http) fn describe(view: &View, id: &str, invitation: &UserInvitati
 async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let (view, now) = (app.handle.view(), app.now());
     let invitations = view.all::<UserInvitation>(&page.query.after);
-    page.respond("invitations", invitations.map(|(id, invitation)| describe(&view, id, invitation, now)))
+    page.respond("invitations", invitations.map(|(id, invitation)| describe_invitation(&view, id, invitation, now)))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let invitation = view.get::<UserInvitation>(&id).ok_or_else(|| not_found("invitation", &id))?;
-    Ok(to_json(describe(&view, &id, invitation, app.now())).into_response())
+    Ok(to_json(describe_invitation(&view, &id, invitation, app.now())).into_response())
 }
 
 async fn create(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(InvitationBody { description, expires_in_s, max_uses, groups }): Json<InvitationBody>,
 ) -> Result<Response, ApiError> {
     let (lifetime, max_uses) = (expires_in_s.map_or(DEFAULT_LIFETIME, Duration::from_secs), max_uses.unwrap_or(1));
     let groups = super::names::group_keys(&app, &groups);
     let question = CreateInvitation { description, lifetime, max_uses, groups, creator: admin.0.clone() };
-    let (NewInvitation { id, link, expires }, receipt) = change(&app, admin, question, &wait).await?;
+    let (NewInvitation { id, link, expires }, receipt) = commit_change(&app, admin, question, &wait).await?;
     let created = CreatedInvitation { id, link: link.to_string(), expires: expires.seconds() };
     let mut response = (StatusCode::CREATED, with_receipt(created, &receipt)).into_response();
     no_store(response.headers_mut());
@@ -108,9 +113,9 @@ async fn revoke(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     // Any node accepts the link, so wait briefly until the reachable ones have the revocation.
-    let ((), receipt) = change(&app, admin, RevokeInvitation { id }, &wait.or_brief()).await?;
+    let ((), receipt) = commit_change(&app, admin, RevokeInvitation { id }, &wait.or_brief()).await?;
     Ok(receipt_response(&receipt, &wait, None))
 }

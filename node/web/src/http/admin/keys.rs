@@ -14,9 +14,9 @@ use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
 use super::page::{MAX_PAGE, Page};
-use super::routing::{Need, Routes, action};
-use super::{Admin, apply_change, change, render_receipt};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use super::routing::{Requirement, Routes, describe_action};
+use super::{Admin, apply_change, commit_change, render_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::{DraftOperation, response, schema_ref};
 use crate::http::{ApiError, App};
@@ -28,28 +28,34 @@ pub(super) fn routes() -> Routes {
     };
     Routes::new()
         .at("/api/admin/keys")
-        .get(list, Need::VIEW, |op| {
-            op.summary("Lists the signing keys.").paged_by_default(1000, "keys", response::<SigningKeyInfo>())
+        .get(list, Requirement::VIEW, |op| {
+            op.summary("Lists the signing keys.").paginated_by_default(1000, "keys", response::<SigningKeyInfo>())
         })
         .at("/api/admin/keys/rotate")
-        .post(rotate, Need::CHANGE, |op| {
-            op.summary("Rotates this node's signing key.").with_write_concern().responds(202, schema_ref("Receipt"))
+        .post(rotate_signing_key, Requirement::CHANGE, |op| {
+            op.summary("Rotates this node's signing key.")
+                .with_write_concern()
+                .example_response(202, schema_ref("Receipt"))
         })
         .at("/api/admin/keys/wrapping")
         .get(
             list_wrapping,
-            Need::VIEW,
+            Requirement::VIEW,
             lists("Lists the wrapping keys, which encrypt cookies, codes and refresh tokens."),
         )
-        .put(set_wrapping, Need::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
+        .put(set_wrapping_key, Requirement::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
         .at("/api/admin/keys/cluster")
-        .get(list_wrapping, Need::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
-        .put(set_wrapping, Need::ADMINISTRATORS, adds("The former name of `PUT /api/admin/keys/wrapping`."))
+        .get(list_wrapping, Requirement::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
+        .put(
+            set_wrapping_key,
+            Requirement::ADMINISTRATORS,
+            adds("The former name of `PUT /api/admin/keys/wrapping`."),
+        )
         .at("/api/admin/keys/{kid}")
         .delete(
-            withdraw,
-            Need::CHANGE,
-            action("Revokes a compromised signing key. All tokens signed with it become invalid."),
+            withdraw_signing_key,
+            Requirement::CHANGE,
+            describe_action("Revokes a compromised signing key. All tokens signed with it become invalid."),
         )
 }
 
@@ -79,16 +85,20 @@ fn render(view: &View, key: &TokenKey) -> SigningKeyInfo {
     }
 }
 
-async fn rotate(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let ((), receipt) = change(&app, admin, RotateSigningKey, &wait).await?;
+async fn rotate_signing_key(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
+    let ((), receipt) = commit_change(&app, admin, RotateSigningKey, &wait).await?;
     Ok((StatusCode::ACCEPTED, to_json(render_receipt(&receipt))).into_response())
 }
 
-async fn withdraw(
+async fn withdraw_signing_key(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(kid): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, WithdrawSigningKey { kid }, &wait).await
 }
@@ -108,10 +118,10 @@ async fn list_wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
     to_json(KeyList { keys }).into_response()
 }
 
-async fn set_wrapping(
+async fn set_wrapping_key(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(NewWrappingKey { key }): Json<NewWrappingKey>,
 ) -> Result<Response, ApiError> {
     let wrong = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");

@@ -9,7 +9,7 @@ use symbolon_api::mail::{TestMailBody, TestMailResult};
 use symbolon_server_base::formats::mail_message::is_email_address;
 
 use super::Admin;
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
 use crate::http::pages::mails::{MailKind, Recipient};
@@ -19,7 +19,7 @@ use crate::http::{ApiError, App};
 const TEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().at("/api/admin/mail/test").post(test, Need::CHANGE, |op| {
+    Routes::new().at("/api/admin/mail/test").post(send_test_mail, Requirement::CHANGE, |op| {
         op.summary("Sends a test email and returns the mail server's response.")
             .body::<TestMailBody>(json!({ "to": "eva@example.org" }))
             .errors(&[404, 502])
@@ -28,7 +28,7 @@ pub(super) fn routes() -> Routes {
 }
 
 /// Sends a test mail while the caller waits, and returns the mail server's reply.
-async fn test(
+async fn send_test_mail(
     State(app): State<Arc<App>>,
     _: Admin,
     Json(body): Json<TestMailBody>,
@@ -41,12 +41,12 @@ async fn test(
             format!("to: {to:?} is not a valid email address; use an address such as eva@example.org"),
         ));
     }
-    if !app.mailer.is_there() {
+    if !app.mailer.is_configured() {
         let why = "no mail server is configured on this node: set mail.server and mail.from";
         return Err(ApiError::new(404, "no_mail_server", why));
     }
     let recipient = Recipient { user: String::new(), email: to.to_owned() };
-    let sending = app.mailer.try_once(app.compose(recipient, "", &MailKind::Test));
+    let sending = app.mailer.try_once(app.compose_mail(recipient, "", &MailKind::Test));
     let failed = |problem: String| ApiError::new(502, "mail_refused", problem);
     match tokio::time::timeout(TEST_TIMEOUT, sending).await {
         Ok(Ok(answer)) => Ok(to_json(TestMailResult { to: to.to_owned(), answer })),

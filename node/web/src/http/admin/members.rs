@@ -24,9 +24,9 @@ use symbolon_core::request::{Actor, Context, Decision, Receipt, WorkResults};
 use symbolon_core::state::{Statement, StatementKind};
 
 use super::node_name::name_or_id;
-use super::routing::{Need, Routes, action};
-use super::{Admin, apply_change, change, receipt_response, with_receipt};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use super::routing::{Requirement, Routes, describe_action};
+use super::{Admin, apply_change, commit_change, receipt_response, with_receipt};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::join;
 use crate::http::{ApiError, App};
@@ -34,12 +34,12 @@ use crate::http::{ApiError, App};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/members")
-        .get(list, Need::VIEW, |op| {
+        .get(list, Requirement::VIEW, |op| {
             op.summary("Lists the cluster's members and their inviters, and the nodes that left or were expelled.")
                 .returns::<MemberList>(200)
         })
         .at("/api/admin/members/found")
-        .post(set_cluster_key, Need::NO_TOKEN, |op| {
+        .post(set_cluster_key, Requirement::NO_TOKEN, |op| {
             op.summary(
                 "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the \
                  node's host.",
@@ -49,25 +49,29 @@ pub(super) fn routes() -> Routes {
             .responds_empty(&[204])
         })
         .at("/api/admin/members/invite")
-        .post(invite, Need::NODES, |op| {
+        .post(invite, Requirement::NODES, |op| {
             op.summary("Creates a single-use invitation for a node, valid for one hour.")
                 .with_write_concern()
                 .returns::<NodeInvitation>(201)
         })
         .at("/api/admin/members/invitations")
-        .get(list_invitations, Need::VIEW, |op| {
+        .get(list_invitations, Requirement::VIEW, |op| {
             op.summary("Lists the node invitations that have not expired.").returns::<NodeInvitationList>(200)
         })
         .at("/api/admin/members/invitations/{id}")
-        .delete(revoke_invitation, Need::NODES, action("Revokes a node invitation that has not been used."))
+        .delete(
+            revoke_invitation,
+            Requirement::NODES,
+            describe_action("Revokes a node invitation that has not been used."),
+        )
         .at("/api/admin/members/leave")
-        .post(leave, Need::NODES, |op| {
+        .post(leave, Requirement::NODES, |op| {
             op.summary("Permanently removes this node from the cluster.")
                 .with_write_concern()
                 .returns::<LeaveResult>(200)
         })
         .at("/api/admin/members/statements")
-        .post(add_statements, Need::NODES, |op| {
+        .post(add_statements, Requirement::NODES, |op| {
             op.summary("Adds membership statements signed with the cluster key.")
                 .body::<Statements>(json!({ "statements": [] }))
                 .empty_or_receipt()
@@ -89,7 +93,7 @@ async fn set_cluster_key(
     let signed =
         signed.ok_or_else(|| ApiError::new(400, "invalid", "statement: must be a signed statement in base64url"))?;
     let encoded = vec![signed.to_bytes()];
-    let (key, _) = change(&app, admin, FoundCluster(signed), &Wait::default()).await?;
+    let (key, _) = commit_change(&app, admin, FoundCluster(signed), &WaitParams::default()).await?;
     let mut is_first = false;
     let with_key = |config: &Config| {
         is_first = config.cluster_key.is_none();
@@ -104,9 +108,13 @@ async fn set_cluster_key(
 }
 
 /// Makes an invitation: the string with which a new node is started.
-async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+async fn invite(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
-    let (invitation, receipt) = change(&app, admin, Invite, &wait.or_brief()).await?;
+    let (invitation, receipt) = commit_change(&app, admin, Invite, &wait.or_brief()).await?;
     let created = NodeInvitation {
         invitation: join::encode_invitation(&app, &invitation),
         id: Some(invitation.id(&app.crypto)),
@@ -132,10 +140,10 @@ async fn revoke_invitation(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     // The new node contacts the inviting member, which may be another one, so wait briefly for the reachable peers.
-    let ((), receipt) = change(&app, admin, RevokeNodeInvitation { id }, &wait.or_brief()).await?;
+    let ((), receipt) = commit_change(&app, admin, RevokeNodeInvitation { id }, &wait.or_brief()).await?;
     Ok(receipt_response(&receipt, &wait, None))
 }
 
@@ -164,14 +172,14 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         standing: Some(admission::standing(&view, node).name().to_owned()),
         listed: Some(admission::is_listed(&view, node, app.now())),
         brought_in_by: inviters(node),
-        by_cluster_key: roster.is_by_key(node),
+        by_cluster_key: roster.is_admitted_by_cluster_key(node),
     };
     let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
     let expelled: Vec<_> = put_out.map(member).collect();
     to_json(MemberList {
         cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
         members: roster.members().chain(roster.orphaned()).map(member).collect(),
-        left: roster.left().map(member).collect(),
+        left: roster.departed_nodes().map(member).collect(),
         expelled: Some(expelled.clone()),
         put_out: Some(expelled),
     })
@@ -198,14 +206,19 @@ fn can_leave(app: &App) -> bool {
     matches!(Leave.judge(&on), Ok((LeaveOutcome::Left, _)))
 }
 
-async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+async fn leave(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
     // Peers accept nothing from a node that has left, so its audit log goes first.
     let audit_log = if can_leave(&app) { Some(app.hand_over_audit_log(&admin.0).await.to_owned()) } else { None };
     let (departure, receipt) = match audit_log.as_deref() {
-        Some("in_progress") => {
-            (LeaveOutcome::Waits(Vec::new()), Receipt { peers: app.members.others().len(), ..Receipt::default() })
-        }
-        _ => change(&app, admin, Leave, &wait.or_brief()).await?,
+        Some("in_progress") => (
+            LeaveOutcome::Waits(Vec::new()),
+            Receipt { peers: app.members.other_members().len(), ..Receipt::default() },
+        ),
+        _ => commit_change(&app, admin, Leave, &wait.or_brief()).await?,
     };
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
     let (state, resting_on_it) = match &departure {
@@ -217,14 +230,14 @@ async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<W
 }
 
 /// Responds with a result, and with its receipt if the request has the `wait` parameter.
-fn with_requested_receipt(result: impl Serialize, receipt: &Receipt, wait: &Wait) -> Response {
+fn with_requested_receipt(result: impl Serialize, receipt: &Receipt, wait: &WaitParams) -> Response {
     if wait.wants_receipt() { with_receipt(result, receipt) } else { to_json(result).into_response() }
 }
 
 async fn add_statements(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(Statements { statements }): Json<Statements>,
 ) -> Result<Response, ApiError> {
     let read = |text: &String| Statement::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);

@@ -45,12 +45,12 @@ pub(super) mod settings_probe;
 pub(super) mod settings_test;
 mod users;
 
-pub(super) use access::rule_of;
-pub(super) use api_tokens::creation as token_creation;
+pub(super) use access::effective_rule;
+pub(super) use api_tokens::parse_new_token as token_creation;
 pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
-pub(super) use routing::{Need, operations, routes};
-pub(super) use users::{IssuedLink, link_for};
+pub(super) use routing::{Requirement, operations, routes};
+pub(super) use users::{IssuedLink, create_password_link};
 
 use std::sync::Arc;
 
@@ -71,10 +71,10 @@ use crate::http::admin::bearer::Bearer;
 use crate::http::admin::operator::Operator;
 use crate::http::admin::routing::{BROWSER_NOT_RECENT, Routes};
 use crate::http::login::session::CallerSession;
-use crate::http::middleware::read::Wait;
+use crate::http::middleware::read::WaitParams;
 use crate::http::middleware::reply::to_json;
 
-fn declarations() -> Routes {
+fn declared_routes() -> Routes {
     Routes::new()
         .merge(clients::routes())
         .merge(logos::routes())
@@ -104,7 +104,7 @@ fn declarations() -> Routes {
         .merge(audit_log::routes())
 }
 
-/// A caller who meets the [`Need`] of an admin route: the operator, an API token, or a user with their session.
+/// A caller who meets the [`Requirement`] of an admin route: the operator, an API token, or a user with their session.
 /// The request's preconditions apply to each of its changes.
 #[derive(Clone)]
 pub(super) struct Admin(Actor, Option<Arc<Session>>, Vec<Precondition>);
@@ -115,18 +115,18 @@ impl FromRequestParts<Arc<App>> for Admin {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
         let admin = match actor_without_session(parts) {
             Some(actor) => Admin(actor, None, Vec::new()),
-            None => Admin::of(&CallerSession::from_request_parts(parts, app).await?.0),
+            None => Admin::from_session(&CallerSession::from_request_parts(parts, app).await?.0),
         };
         let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
         let target = parameters.as_ref().and_then(|all| all.iter().next()).map_or("", |(_, value)| value);
-        let (need, path) = (parts.extensions.get().copied().unwrap_or(Need::NO_TOKEN), parts.uri.path());
+        let (need, path) = (parts.extensions.get().copied().unwrap_or(Requirement::NO_TOKEN), parts.uri.path());
         admin.require(app, path, need.permissions(&app.handle.view(), target))?;
         // The console requires a recent sign-in for its most powerful changes, and these routes must not bypass that.
         let is_browser_change = !parts.method.is_safe() && admin.1.as_ref().is_some_and(|session| session.in_browser);
         if let Some(message) = is_browser_change.then_some(BROWSER_NOT_RECENT).or(need.recent) {
             admin.require_recent(app, path, message)?;
         }
-        input::check(parts)?;
+        input::reject_unexpected(parts)?;
         Ok(Admin(admin.0, admin.1, conditional::preconditions(app, parts, target)?))
     }
 }
@@ -140,12 +140,12 @@ fn actor_without_session(parts: &Parts) -> Option<Actor> {
 impl Admin {
     /// The user of this session, if they are an administrator now.
     pub(super) fn authorize(app: &App, session: &Session, path: &str) -> Result<Admin, ApiError> {
-        let admin = Admin::of(session);
+        let admin = Admin::from_session(session);
         admin.require(app, path, &[Permission::Change]).map(|()| admin)
     }
 
     /// The user of this session. The core authorizes each of their changes.
-    pub(super) fn of(session: &Session) -> Admin {
+    pub(super) fn from_session(session: &Session) -> Admin {
         Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())), Vec::new())
     }
 
@@ -174,14 +174,19 @@ impl Admin {
     }
 }
 
-pub(super) async fn change<Q, T>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<(T, Receipt), ApiError>
+pub(super) async fn commit_change<Q, T>(
+    app: &App,
+    admin: Admin,
+    request: Q,
+    wait: &WaitParams,
+) -> Result<(T, Receipt), ApiError>
 where
     Q: Question<Answer = Result<T, Refusal>>,
     T: Send + 'static,
 {
-    let (actor, subject) = (admin.0.clone(), question.subject());
-    let question = OnBehalfOf(admin.principal(), question);
-    let (answer, receipt) = app.ask(actor.clone(), Conditional(admin.2, question), wait.concern()).await?;
+    let (actor, subject) = (admin.0.clone(), request.subject());
+    let request = OnBehalfOf(admin.principal(), request);
+    let (answer, receipt) = app.execute(actor.clone(), Conditional(admin.2, request), wait.write_concern()).await?;
     let answer = answer?;
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
@@ -192,15 +197,15 @@ where
 }
 
 /// Applies a change whose only result is its replication receipt.
-async fn apply_change<Q>(app: &App, admin: Admin, question: Q, wait: &Wait) -> Result<Response, ApiError>
+async fn apply_change<Q>(app: &App, admin: Admin, request: Q, wait: &WaitParams) -> Result<Response, ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
-    let ((), receipt) = change(app, admin, question, wait).await?;
+    let ((), receipt) = commit_change(app, admin, request, wait).await?;
     Ok(receipt_response(&receipt, wait, None))
 }
 
-fn receipt_response(receipt: &Receipt, wait: &Wait, warning: Option<String>) -> Response {
+fn receipt_response(receipt: &Receipt, wait: &WaitParams, warning: Option<String>) -> Response {
     match wait.wants_receipt() {
         true => with_warning((), receipt, warning),
         false => StatusCode::NO_CONTENT.into_response(),
@@ -219,7 +224,7 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
 fn current_view(app: &App) -> Result<Arc<View>, ApiError> {
     let view = Arc::clone(&app.handle.view());
     if !view.may(Activity::Validate) {
-        return Err(ApiError::new(503, "unavailable", "this node is not ready").retry());
+        return Err(ApiError::new(503, "unavailable", "this node is not ready").retryable());
     }
     Ok(view)
 }

@@ -11,14 +11,14 @@ use symbolon_api::readiness::Condition;
 use symbolon_core::admin::{RenameGroup, RenameUser};
 use symbolon_core::state::{Namespace, View};
 
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use super::users::resolve_user;
 use super::{Admin, apply_change};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::openapi::DraftOperation;
 use crate::http::{ApiError, App};
 
-/// The most conflicts that the status lists.
+/// The maximum number of conflicts that the status lists.
 const MAX_CONFLICTS: usize = 100;
 
 pub(super) fn routes() -> Routes {
@@ -32,16 +32,16 @@ pub(super) fn routes() -> Routes {
     };
     Routes::new()
         .at("/api/admin/users/{name}/name")
-        .put(rename_user, Need::CHANGE, renames("user"))
+        .put(rename_user, Requirement::CHANGE, renames("user"))
         .at("/api/admin/groups/{name}/name")
-        .put(rename_group, Need::CHANGE, renames("group"))
+        .put(rename_group, Requirement::CHANGE, renames("group"))
 }
 
 async fn rename_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(user): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, RenameUser { user: resolve_user(&app, user), name }, &wait.or_brief()).await
@@ -51,7 +51,7 @@ async fn rename_group(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(group): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_brief()).await

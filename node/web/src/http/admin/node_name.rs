@@ -11,7 +11,7 @@ const ID_PREFIX_DIGITS: usize = 8;
 /// The name of a node, with the start of its id if another node has the same name. `None` if the node is unknown.
 ///
 /// A departed node does not make a current node's name ambiguous, so a reinstalled machine keeps its bare name.
-pub(in crate::http) fn name_of(view: &View, node: NodeId) -> Option<Arc<str>> {
+pub(in crate::http) fn unique_node_name(view: &View, node: NodeId) -> Option<Arc<str>> {
     let record = view.nodes.get(&node)?;
     let is_current = |node: NodeId| node == view.identity.node || view.pinned.contains_key(&node);
     let counts = |other: NodeId| other != node && (is_current(other) || !is_current(node));
@@ -24,5 +24,5 @@ pub(in crate::http) fn name_of(view: &View, node: NodeId) -> Option<Arc<str>> {
 
 /// The display name of a node, or its whole id if the node is unknown.
 pub(in crate::http) fn name_or_id(view: &View, node: NodeId) -> Arc<str> {
-    name_of(view, node).unwrap_or_else(|| node.to_string().into())
+    unique_node_name(view, node).unwrap_or_else(|| node.to_string().into())
 }

@@ -21,10 +21,10 @@ use symbolon_server_base::certificate::SignedCertificateRequest;
 
 use super::members::membership_status;
 use super::recovery::Introducer;
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change};
 use crate::http::admin::issuer_url;
-use crate::http::middleware::read::{Json, Params, Wait};
+use crate::http::middleware::read::{Json, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::gossip;
 use crate::http::{ApiError, App, ops};
@@ -35,14 +35,14 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/nodes")
-        .get(list, Need::VIEW, |op| op.summary("Lists the nodes of the cluster.").returns::<NodeList>(200))
+        .get(list, Requirement::VIEW, |op| op.summary("Lists the nodes of the cluster.").returns::<NodeList>(200))
         .at("/api/admin/status")
-        .get(status, Need::VIEW, |op| {
+        .get(status, Requirement::VIEW, |op| {
             op.summary("Returns the status of this node and its peers, as seen by this node.")
                 .returns::<ClusterStatus>(200)
         })
         .at("/api/admin/nodes/seed")
-        .post(pin_peer, Need::NODES, |op| {
+        .post(pin_peer, Requirement::NODES, |op| {
             op.summary("Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.")
                 .body::<nodes::Peer>(json!({
                     "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…",
@@ -102,7 +102,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
     // While the store is down, no replica can report. Operators need the status just then, so do not wait for one.
     let stats = match app.handle.is_down() {
         true => None,
-        false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten(),
+        false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.gossip_stats()).await.ok().flatten(),
     };
     let view = app.handle.view();
     let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
@@ -130,11 +130,11 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
     to_json(ClusterStatus {
         now,
         issuer,
-        last_backup: ops::backups::last(&app).map(|made| made.seconds()),
+        last_backup: ops::backups::last_backup_time(&app).map(|created| created.seconds()),
         nodes,
         warnings: [
             crate::settings::cluster_warnings(&view),
-            ops::conflicts::warnings(&view),
+            ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
             super::names::warnings(&view),
         ]
@@ -170,7 +170,7 @@ fn role_warnings(view: &View) -> Vec<Condition> {
 async fn pin_peer(
     State(app): State<Arc<App>>,
     Introducer(admin): Introducer,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(peer): Json<Peer>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, PinPeer(peer_info(peer)?), &wait).await

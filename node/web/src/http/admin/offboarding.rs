@@ -13,10 +13,10 @@ use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppSessionEnd, UserRange};
 use symbolon_core::time::Wall;
 
-use super::routing::{Need, Routes, action};
+use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
-use super::{Admin, change, not_found, receipt_response};
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
+use super::{Admin, commit_change, not_found, receipt_response};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
@@ -27,18 +27,18 @@ const UNCONFIRMED: &str =
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/users/{name}/offboarding")
-        .get(show, Need::VIEW, |op| {
+        .get(show, Requirement::VIEW, |op| {
             op.summary("Returns a user's pending or completed offboarding, and the apps to clean up.")
                 .errors(&[404])
                 .returns::<OffboardingStatus>(200)
         })
-        .put(offboard, Need::CHANGE, |op| {
+        .put(offboard, Requirement::CHANGE, |op| {
             op.summary("Disables a user now or at a scheduled time, and records what ended.")
                 .body::<OffboardingRequest>(json!({ "at": 1_932_735_600 }))
                 .errors(&[404])
                 .empty_or_receipt()
         })
-        .delete(cancel, Need::CHANGE, action("Cancels a user's scheduled offboarding."))
+        .delete(cancel, Requirement::CHANGE, describe_action("Cancels a user's scheduled offboarding."))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
@@ -60,7 +60,7 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParam
         name: app.client.name.clone(),
         protocol: app.client.protocol().name().to_owned(),
         known_use: app.was_used,
-        session_end: AppSessionEnd::of(app.client).name().to_owned(),
+        session_end: AppSessionEnd::for_client(app.client).name().to_owned(),
     }));
     Ok(to_json(OffboardingStatus { scheduled, completed, apps }).into_response())
 }
@@ -69,18 +69,18 @@ async fn offboard(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(body): Json<OffboardingRequest>,
 ) -> Result<Response, ApiError> {
     let (name, by, wait) = (resolve_user(&app, name), admin.0.clone(), wait.or_brief());
     let ((), receipt) = match body.at.map(Wall::from_seconds) {
-        Some(at) => change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
-        None => change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
+        Some(at) => commit_change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
+        None => commit_change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
     };
     let view = app.handle.view();
     let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &UserRange::after("")));
     let warnings =
-        is_last.then(|| LAST_ADMINISTRATOR.to_owned()).into_iter().chain(body.at.and(unconfirmed(&receipt)));
+        is_last.then(|| LAST_ADMINISTRATOR.to_owned()).into_iter().chain(body.at.and(replication_warning(&receipt)));
     Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
 }
 
@@ -88,13 +88,14 @@ async fn cancel(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let wait = wait.or_brief();
-    let ((), receipt) = change(&app, admin, CancelOffboarding { name: resolve_user(&app, name) }, &wait).await?;
-    Ok(receipt_response(&receipt, &wait, unconfirmed(&receipt)))
+    let ((), receipt) =
+        commit_change(&app, admin, CancelOffboarding { name: resolve_user(&app, name) }, &wait).await?;
+    Ok(receipt_response(&receipt, &wait, replication_warning(&receipt)))
 }
 
-fn unconfirmed(receipt: &Receipt) -> Option<String> {
+fn replication_warning(receipt: &Receipt) -> Option<String> {
     (receipt.changed && receipt.held_by.len() < receipt.peers).then(|| UNCONFIRMED.to_owned())
 }

@@ -43,9 +43,8 @@ impl OperatorReplayCache {
         let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         used.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);
         if used.len() >= MAX_PROOFS {
-            return Err(
-                ApiError::new(503, "busy", "too many operator requests within one minute: try again later").retry()
-            );
+            return Err(ApiError::new(503, "busy", "too many operator requests within one minute: try again later")
+                .retryable());
         }
         match used.insert(proof) {
             true => Ok(()),
@@ -55,7 +54,11 @@ impl OperatorReplayCache {
 }
 
 /// Verifies the operator's signature, if the request has one. Other requests pass through unchanged.
-pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+pub(in crate::http) async fn check_operator_signature(
+    State(app): State<Arc<App>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     match header.filter(|header| header.starts_with(SCHEME)).map(str::to_owned) {
         None => next.run(request).await,
@@ -75,7 +78,7 @@ fn check_link_secret(app: &App, headers: &HeaderMap, place: RequestTarget<'_>, b
         ApiError::new(401, "not_the_operator", message)
     };
     let presented = secret::decode_header(headers, SECRET_HEADER);
-    let admitted = links.admit(place, presented.as_deref()).map_err(|status| refused(status.name()))?;
+    let admitted = links.verify_request(place, presented.as_deref()).map_err(|status| refused(status.name()))?;
     match admitted.is_none_or(|admitted| Sha256::digest(body)[..] == admitted.digest()) {
         true => Ok(()),
         false => Err(refused("the request body does not match its signed digest")),
@@ -112,6 +115,6 @@ fn verify(app: &App, header: &str, signed: &operator::Request<'_>) -> Result<Ope
     let view = app.handle.view();
     let key = view.nodes.get(&view.identity.node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
     let starting = || Message::new("node_starting_try_again", STILL_STARTING, &[]);
-    let key = key.ok_or_else(|| ApiError::with_message(503, "unavailable", starting()).retry())?;
+    let key = key.ok_or_else(|| ApiError::with_message(503, "unavailable", starting()).retryable())?;
     operator::verify(header, signed, &*key, app.now()).map_err(|why| ApiError::new(401, "not_the_operator", why))
 }

@@ -1,5 +1,5 @@
-//! Pages of lists. If more entries follow, the response links to them in its `next` field and in a `Link` header
-//! (RFC 8288).
+//! Paginates the lists of the admin API. If more entries follow, the response links to them in its `next` field and
+//! in a `Link` header (RFC 8288).
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::http::middleware::read::Params;
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
-/// The most entries in one page of a list.
+/// The maximum number of entries in one page of a list.
 pub(super) const MAX_PAGE: usize = 1000;
 pub(super) const DEFAULT_PAGE: usize = 100;
 
@@ -49,9 +49,9 @@ impl Page {
         let Pagination { after, limit } = self.query;
         let page: Vec<T> = entries.by_ref().take(limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)).collect();
         let next = entries.next().map(|_| match page.last() {
-            Some(last) => self.url.with(&Pagination { after: last.id().to_owned(), limit }),
+            Some(last) => self.url.with_query(&Pagination { after: last.id().to_owned(), limit }),
             // A link that kept `limit=0` would never advance.
-            None => self.url.with(&Pagination { after, limit: None }),
+            None => self.url.with_query(&Pagination { after, limit: None }),
         });
         let mut body = json!({ name: page });
         if let Some(next) = &next {
@@ -69,7 +69,7 @@ impl ListUrl {
     }
 
     /// The URL with this query.
-    pub(super) fn with(&self, query: &impl Serialize) -> String {
+    pub(super) fn with_query(&self, query: &impl Serialize) -> String {
         format!("{}?{}", self.0, serde_urlencoded::to_string(query).expect("query types have only scalar fields"))
     }
 }

@@ -14,8 +14,8 @@ use symbolon_server_base::cluster::members::PeerQueryError;
 use tokio::task::JoinSet;
 
 use super::node_name::name_or_id;
-use super::{Admin, change};
-use crate::http::middleware::read::Wait;
+use super::{Admin, commit_change};
+use crate::http::middleware::read::WaitParams;
 use crate::http::peer::query;
 use crate::http::{ApiError, App};
 
@@ -23,7 +23,7 @@ use crate::http::{ApiError, App};
 pub(in crate::http) const SECTION: &str = "policies";
 
 /// Keys of [`Policies`] with their values.
-type Values = BTreeMap<String, Value>;
+type PolicyValues = BTreeMap<String, Value>;
 
 /// The cluster's policies, with every key. A file never overrides them, so a warning reports what this node's file
 /// tightens.
@@ -38,7 +38,7 @@ pub(in crate::http) fn section(view: &View) -> SettingsSection {
     SettingsSection {
         section: SECTION.to_owned(),
         source,
-        values: values_of(&policies),
+        values: to_values(&policies),
         warnings,
         ..Default::default()
     }
@@ -48,34 +48,38 @@ pub(in crate::http) fn section(view: &View) -> SettingsSection {
 pub(in crate::http) async fn save(
     app: &App,
     admin: Admin,
-    values: Values,
+    values: PolicyValues,
     replaces: bool,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<Receipt, ApiError> {
     let author = admin.0.user().map(str::to_owned);
-    let ((), receipt) = change(app, admin, SetPolicies { values: json!(values), replaces, author }, wait).await?;
+    let ((), receipt) =
+        commit_change(app, admin, SetPolicies { values: json!(values), replaces, author }, wait).await?;
     Ok(receipt)
 }
 
 /// Restores the defaults.
-pub(in crate::http) async fn delete(app: &App, admin: Admin, wait: &Wait) -> Result<Receipt, ApiError> {
-    save(app, admin, Values::new(), true, wait).await
+pub(in crate::http) async fn delete(app: &App, admin: Admin, wait: &WaitParams) -> Result<Receipt, ApiError> {
+    save(app, admin, PolicyValues::new(), true, wait).await
 }
 
 /// The keys that this node's file tightens. Saving them adopts the file's section into the cluster.
-pub(in crate::http) fn file_values(view: &View) -> Values {
-    tightened(&view.cluster_policies(), view.config.policies.as_ref())
+pub(in crate::http) fn file_values(view: &View) -> PolicyValues {
+    values_tightened_by_file(&view.cluster_policies(), view.config.policies.as_ref())
 }
 
 /// Reports what each node would enforce after `values` are saved.
-pub(in crate::http) async fn test(app: &Arc<App>, values: Values) -> Result<SettingsTestResult, ApiError> {
+pub(in crate::http) async fn preview_policies(
+    app: &Arc<App>,
+    values: PolicyValues,
+) -> Result<SettingsTestResult, ApiError> {
     let view = app.handle.view();
-    let policies = SetPolicies { values: json!(values), replaces: false, author: None }.result(&view)?;
+    let policies = SetPolicies { values: json!(values), replaces: false, author: None }.resulting_policies(&view)?;
     let mut queries = JoinSet::new();
-    for node in app.members.others() {
+    for node in app.members.other_members() {
         let app = app.clone();
         queries.spawn(async move {
-            let answer = app.members.ask(node, query::policies::KIND, &[]).await;
+            let answer = app.members.send_query(node, query::policies::KIND, &[]).await;
             let invalid = |problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}"));
             (node, answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(invalid)))
         });
@@ -85,7 +89,7 @@ pub(in crate::http) async fn test(app: &Arc<App>, values: Values) -> Result<Sett
     files.sort_by_key(|(node, _)| name_or_id(&view, *node));
     let result = |(node, file): (NodeId, Result<Option<Policies>, PeerQueryError>)| {
         let (status, detail) = match file {
-            Ok(file) => ("passed", effect(&view, &policies, file.as_ref())),
+            Ok(file) => ("passed", describe_effect(&view, &policies, file.as_ref())),
             Err(PeerQueryError::Older) => ("unsupported", "this node's version does not enforce policies".to_owned()),
             Err(PeerQueryError::Refused(why)) => ("failed", why),
             Err(PeerQueryError::Lost(why)) => ("unreachable", why),
@@ -97,11 +101,11 @@ pub(in crate::http) async fn test(app: &Arc<App>, values: Values) -> Result<Sett
 }
 
 /// Describes the effect of the policies on a node with this file section.
-fn effect(view: &View, policies: &Policies, file: Option<&Policies>) -> String {
+fn describe_effect(view: &View, policies: &Policies, file: Option<&Policies>) -> String {
     let effective = file.map_or_else(|| policies.clone(), |file| file.stricter(policies));
     let is_enabled = |name: &str| view.user(name).is_some_and(|user| !user.is_disabled);
     let users = view.all::<Profile>("").map(|(name, _)| &**name);
-    let covered: Vec<&str> = users.filter(|name| is_enabled(name) && effective.covers(view, name)).collect();
+    let covered: Vec<&str> = users.filter(|name| is_enabled(name) && effective.applies_to_user(view, name)).collect();
     let (covered, missing) = (covered.len(), covered.iter().filter(|name| !view.is_enrolled(name)).count());
     let users =
         format!("users who must use two-factor authentication: {covered}, without a second factor: {missing}");
@@ -109,17 +113,18 @@ fn effect(view: &View, policies: &Policies, file: Option<&Policies>) -> String {
     notes.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
-fn values_of(policies: &Policies) -> Values {
+fn to_values(policies: &Policies) -> PolicyValues {
     serde_json::from_value(json!(policies)).unwrap_or_default()
 }
 
-fn tightened(policies: &Policies, file: Option<&Policies>) -> Values {
-    let (own, effective) = (values_of(policies), file.map(|file| values_of(&file.stricter(policies))));
+fn values_tightened_by_file(policies: &Policies, file: Option<&Policies>) -> PolicyValues {
+    let (own, effective) = (to_values(policies), file.map(|file| to_values(&file.stricter(policies))));
     effective.into_iter().flatten().filter(|(key, value)| own.get(key) != Some(value)).collect()
 }
 
 fn file_warning(policies: &Policies, file: Option<&Policies>) -> Option<String> {
-    let keys: Vec<String> = tightened(policies, file).iter().map(|(key, value)| format!("{key} = {value}")).collect();
+    let keys: Vec<String> =
+        values_tightened_by_file(policies, file).iter().map(|(key, value)| format!("{key} = {value}")).collect();
     let keys = keys.join(", ");
     (!keys.is_empty()).then(|| format!("this node's configuration tightens the policies: {keys}"))
 }

@@ -26,7 +26,7 @@ impl ReadOnly {
     ///
     /// # Errors
     /// The first field that the update would change.
-    pub(super) fn take(
+    pub(super) fn strip_from(
         &self,
         update: &mut Map<String, Value>,
         current: Option<&Map<String, Value>>,
@@ -37,12 +37,12 @@ impl ReadOnly {
             sent.zip(current).is_some_and(|(sent, current)| !is_same(&sent, current.get(name)))
         };
         if let Some((name, route)) = self.fixed.iter().find(|(name, _)| differs(name)) {
-            return Err(refusal(name, *route));
+            return Err(read_only_error(name, *route));
         }
         let outdated: Vec<&str> = self.status.iter().copied().filter(|name| differs(name)).collect();
         match outdated.first() {
             None => Ok(None),
-            Some(name) if !is_copy => Err(refusal(name, None)),
+            Some(name) if !is_copy => Err(read_only_error(name, None)),
             Some(_) => Ok(Some(format!(
                 "these read-only fields differ from their current values and were not applied: {}",
                 outdated.join(", ")
@@ -52,7 +52,7 @@ impl ReadOnly {
 }
 
 /// The error for an update that would change a read-only field.
-pub(super) fn refusal(name: &str, route: Option<&str>) -> ApiError {
+pub(super) fn read_only_error(name: &str, route: Option<&str>) -> ApiError {
     let message = match route {
         Some(route) => format!("{name}: this field is read-only here; to change it, use {route}"),
         None => format!("{name}: this field is read-only; omit it, or send its current value"),

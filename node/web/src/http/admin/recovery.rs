@@ -14,16 +14,16 @@ use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::request::try_from_view;
 use symbolon_core::state::RecoveryMark;
 
-use super::routing::{Need, Routes};
-use super::{Admin, apply_change, change, input, with_receipt};
-use crate::http::login::session::{SameOrigin, cookie_of};
-use crate::http::middleware::read::{Json, Params, Wait};
+use super::routing::{Requirement, Routes};
+use super::{Admin, apply_change, commit_change, input, with_receipt};
+use crate::http::login::session::{SameOrigin, read_session_cookie};
+use crate::http::middleware::read::{Json, Params, WaitParams};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/database/accept")
-        .post(accept, Need::NO_TOKEN, |op| {
+        .post(accept_database, Requirement::NO_TOKEN, |op| {
             op.summary(
                 "Accepts this node's unconfirmed database as authoritative, and revokes all sessions, grants, \
                  links and keys.",
@@ -32,7 +32,7 @@ pub(super) fn routes() -> Routes {
             .returns::<DatabaseReview>(200)
         })
         .at("/api/admin/database/resume")
-        .post(resume, Need::NO_TOKEN, |op| {
+        .post(resume, Requirement::NO_TOKEN, |op| {
             op.summary("Stops waiting for unreachable peers after a long absence or a restore.")
                 .body::<ResumeRequest>(json!({ "peer": "n2" }))
                 .errors(&[404])
@@ -45,18 +45,24 @@ async fn resume(
     admin: Admin,
     Json(ResumeRequest { peer }): Json<ResumeRequest>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, Resume { peer }, &Wait::default()).await
+    apply_change(&app, admin, Resume { peer }, &WaitParams::default()).await
 }
 
-async fn accept(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let (RecoveryReview { administrators, providers }, receipt) = change(&app, admin, AcceptDatabase, &wait).await?;
+async fn accept_database(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
+    let (RecoveryReview { administrators, providers }, receipt) =
+        commit_change(&app, admin, AcceptDatabase, &wait).await?;
     Ok(with_receipt(DatabaseReview { administrators, providers }, &receipt))
 }
 
 /// The session of an administrator from the users file, if this node is joining and has not imported that file.
 pub(in crate::http) fn bootstrap_session(app: &App, headers: &HeaderMap) -> Option<Session> {
     let view = app.handle.view();
-    let cookie = cookie_of(app, headers).filter(|_| view.unconfirmed() == Some(RecoveryMark::Joining))?;
+    let cookie =
+        read_session_cookie(app, headers).filter(|_| view.own_recovery_mark() == Some(RecoveryMark::Joining))?;
     let session =
         try_from_view(&DuringBootstrap(OpenSession { cookie }), &view, app.clock.now(), &app.crypto)?.ok()?;
     (!session.in_browser && bootstrap_view(&view).is_admin(&session.user)).then_some(session)
@@ -73,7 +79,7 @@ impl FromRequestParts<Arc<App>> for Introducer {
             return Admin::from_request_parts(parts, app).await.map(Introducer);
         };
         SameOrigin::from_request_parts(parts, app).await?;
-        input::check(parts)?;
-        Ok(Introducer(Admin::of(&session)))
+        input::reject_unexpected(parts)?;
+        Ok(Introducer(Admin::from_session(&session)))
     }
 }

@@ -1,8 +1,9 @@
 //! Declares admin routes. The router, the permission check, the OpenAPI document and the refusal of unknown input all
-//! derive from one declaration: a handler, its [`Need`] and its description.
+//! derive from one declaration: a handler, its [`Requirement`] and its description.
 //!
-//! A need is the minimum for using a route. The core authorizes the resulting changes, so a route such as
-//! `PATCH /api/admin/users/{name}` needs only [`Need::CHANGE`], although it can reach an administrator's account.
+//! A requirement is the minimum for using a route. The core authorizes the resulting changes, so a route such as
+//! `PATCH /api/admin/users/{name}` needs only [`Requirement::CHANGE`], although it can reach an administrator's
+//! account.
 
 use symbolon_core::state::{Guard, Permission, TokenGrant, View};
 
@@ -11,7 +12,7 @@ use crate::http::openapi::{DraftOperation, Operation};
 
 /// What an admin route or a console page requires of its caller.
 #[derive(Clone, Copy)]
-pub(in crate::http) struct Need {
+pub(in crate::http) struct Requirement {
     permissions: Permissions,
     /// If every session must be recent, whatever the policies are: the error message for one that is not.
     pub(in crate::http) recent: Option<&'static str>,
@@ -29,44 +30,49 @@ pub(super) const SETTINGS_NOT_RECENT: &str =
 pub(super) const BROWSER_NOT_RECENT: &str = "a browser session can make changes only within 15 minutes of a full \
     sign-in, including any second factor: sign in again, or use /api/auth/login";
 
-impl Need {
+impl Requirement {
     /// For console pages that require no role.
-    pub(in crate::http) const SIGNED_IN: Need = Need::of(&[]);
-    pub(in crate::http) const VIEW_USERS: Need = Need::of(&[Permission::ViewUsers]);
-    pub(in crate::http) const CREATE_LINKS: Need = Need::of(&[Permission::CreateLinks]);
-    pub(in crate::http) const REVOKE_APP_PASSWORDS: Need = Need::of(&[Permission::RevokeAppPasswords]);
-    pub(in crate::http) const VIEW: Need = Need::of(&[Permission::View]);
-    pub(in crate::http) const CHANGE: Need = Need::of(&[Permission::Change]);
-    pub(super) const NODES: Need = Need::of(&[Permission::Granted(TokenGrant::Nodes)]);
-    pub(super) const ADMINISTRATORS: Need = Need::of(&[Permission::Granted(TokenGrant::Administrators)]);
-    pub(super) const NO_TOKEN: Need = Need::of(&[Permission::Never]);
+    pub(in crate::http) const SIGNED_IN: Requirement = Requirement::fixed(&[]);
+    pub(in crate::http) const VIEW_USERS: Requirement = Requirement::fixed(&[Permission::ViewUsers]);
+    pub(in crate::http) const CREATE_LINKS: Requirement = Requirement::fixed(&[Permission::CreateLinks]);
+    pub(in crate::http) const REVOKE_APP_PASSWORDS: Requirement =
+        Requirement::fixed(&[Permission::RevokeAppPasswords]);
+    pub(in crate::http) const VIEW: Requirement = Requirement::fixed(&[Permission::View]);
+    pub(in crate::http) const CHANGE: Requirement = Requirement::fixed(&[Permission::Change]);
+    pub(super) const NODES: Requirement = Requirement::fixed(&[Permission::Granted(TokenGrant::Nodes)]);
+    pub(super) const ADMINISTRATORS: Requirement =
+        Requirement::fixed(&[Permission::Granted(TokenGrant::Administrators)]);
+    pub(super) const NO_TOKEN: Requirement = Requirement::fixed(&[Permission::Never]);
     /// A token outlives the session that creates it.
-    pub(super) const ISSUE_TOKENS: Need = Need::NO_TOKEN.and_recent(
+    pub(super) const ISSUE_TOKENS: Requirement = Requirement::NO_TOKEN.and_recent(
         "API tokens can be created or transferred only within 15 minutes of a full sign-in: sign in again",
     );
     /// Settings decide who can sign in, and where reset links are sent.
-    pub(super) const SECTION: Need =
-        Need::of_target(Guard::By(|view, name, _| view.section_permissions(name))).and_recent(SETTINGS_NOT_RECENT);
-    pub(super) const ALL_SECTIONS: Need =
-        Need::of(&[Permission::Granted(TokenGrant::Settings), Permission::Granted(TokenGrant::Administrators)])
+    pub(super) const SECTION: Requirement =
+        Requirement::for_target(Guard::By(|view, name, _| view.section_permissions(name)))
             .and_recent(SETTINGS_NOT_RECENT);
+    pub(super) const ALL_SECTIONS: Requirement = Requirement::fixed(&[
+        Permission::Granted(TokenGrant::Settings),
+        Permission::Granted(TokenGrant::Administrators),
+    ])
+    .and_recent(SETTINGS_NOT_RECENT);
 
-    const fn of(permissions: &'static [Permission]) -> Need {
-        Need { permissions: Permissions::Fixed(permissions), recent: None }
+    const fn fixed(permissions: &'static [Permission]) -> Requirement {
+        Requirement { permissions: Permissions::Fixed(permissions), recent: None }
     }
 
-    pub(super) const fn of_target(guard: Guard) -> Need {
-        Need { permissions: Permissions::OfTarget(guard), recent: None }
+    pub(super) const fn for_target(guard: Guard) -> Requirement {
+        Requirement { permissions: Permissions::OfTarget(guard), recent: None }
     }
 
     /// Also requires a recent sign-in with all factors. The console does so for secrets, links for other users,
     /// settings and roles.
-    pub(in crate::http) const fn fresh(self) -> Need {
+    pub(in crate::http) const fn with_fresh_sign_in(self) -> Requirement {
         self.and_recent(BROWSER_NOT_RECENT)
     }
 
-    const fn and_recent(self, message: &'static str) -> Need {
-        Need { recent: Some(message), ..self }
+    const fn and_recent(self, message: &'static str) -> Requirement {
+        Requirement { recent: Some(message), ..self }
     }
 
     /// `target` is the request's first path parameter.
@@ -91,7 +97,7 @@ macro_rules! methods {
         pub(super) fn $method<T>(
             mut self,
             handler: impl Endpoint<T>,
-            need: Need,
+            need: Requirement,
             describe: impl Fn(DraftOperation) -> Operation + 'static,
         ) -> Routes {
             let path = self.path.clone();
@@ -116,7 +122,7 @@ impl Routes {
     pub(super) fn put_and_patch<T>(
         self,
         handler: impl Endpoint<T>,
-        need: Need,
+        need: Requirement,
         describe: impl Fn(DraftOperation) -> Operation + Copy + 'static,
     ) -> Routes {
         let alias = move |op| describe(op).summary("Equivalent to PUT.");
@@ -130,14 +136,14 @@ impl Routes {
 }
 
 pub(in crate::http) fn routes() -> routing::Routes {
-    super::declarations().router
+    super::declared_routes().router
 }
 
 pub(in crate::http) fn operations() -> Vec<Operation> {
-    super::declarations().descriptions.iter().map(|describe| describe()).collect()
+    super::declared_routes().descriptions.iter().map(|describe| describe()).collect()
 }
 
 /// Describes a change to an existing object that has no request body, and returns at most a receipt.
-pub(super) fn action(summary: &'static str) -> impl Fn(DraftOperation) -> Operation {
+pub(super) fn describe_action(summary: &'static str) -> impl Fn(DraftOperation) -> Operation {
     move |op| op.summary(summary).errors(&[404]).empty_or_receipt()
 }

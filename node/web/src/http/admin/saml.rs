@@ -16,9 +16,9 @@ use symbolon_core::state::{AppCertificates, Client, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, action};
-use super::{Admin, apply_change, change, not_found, with_receipt};
-use crate::http::middleware::read::{Params, PathParams, Wait};
+use super::routing::{Requirement, Routes, describe_action};
+use super::{Admin, apply_change, commit_change, not_found, with_receipt};
+use crate::http::middleware::read::{Params, PathParams, WaitParams};
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 use crate::recipes::protocols::merge_metadata;
@@ -28,23 +28,31 @@ const METADATA: &str = "saml_metadata";
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/saml-certificates")
-        .get(list, Need::VIEW, |op| {
+        .get(list, Requirement::VIEW, |op| {
             op.summary("Lists the SAML certificates, with the apps that use them.")
-                .paged("certificates", response::<SamlCertificateInfo>())
+                .paginated("certificates", response::<SamlCertificateInfo>())
         })
-        .post(create, Need::CHANGE, |op| {
+        .post(create, Requirement::CHANGE, |op| {
             op.summary("Creates a SAML certificate. New apps use it, and existing apps keep theirs.")
                 .with_receipt(201, response::<SamlCertificateInfo>())
         })
         .at("/api/admin/saml-certificates/{id}")
-        .delete(remove, Need::CHANGE, action("Deletes a SAML certificate that no app uses."))
+        .delete(remove, Requirement::CHANGE, describe_action("Deletes a SAML certificate that no app uses."))
         .at("/api/admin/saml-certificates/{id}/compromised")
-        .put(mark_compromised, Need::CHANGE, action("Marks a SAML certificate as compromised, permanently."))
+        .put(
+            mark_compromised,
+            Requirement::CHANGE,
+            describe_action("Marks a SAML certificate as compromised, permanently."),
+        )
         .at("/api/admin/clients/{id}/certificates/{certificate}")
-        .put(publish, Need::CHANGE, action("Adds a second certificate to a SAML app's metadata."))
-        .delete(unpublish, Need::CHANGE, action("Removes the second certificate from a SAML app's metadata."))
+        .put(publish, Requirement::CHANGE, describe_action("Adds a second certificate to a SAML app's metadata."))
+        .delete(
+            unpublish,
+            Requirement::CHANGE,
+            describe_action("Removes the second certificate from a SAML app's metadata."),
+        )
         .at("/api/admin/clients/{id}/certificates/{certificate}/activate")
-        .post(activate, Need::CHANGE, action("Signs a SAML app's responses with this certificate."))
+        .post(activate, Requirement::CHANGE, describe_action("Signs a SAML app's responses with this certificate."))
 }
 
 /// Replaces the `saml_metadata` document in a client's profile with its fields. Fields in the profile take precedence.
@@ -58,11 +66,11 @@ pub(super) fn import_metadata(profile: &mut Map<String, Value>, stored: Option<&
 }
 
 /// The warning about attributes that an app requests and does not receive.
-pub(super) fn warning(client: &Client) -> Option<String> {
+pub(super) fn attribute_warning(client: &Client) -> Option<String> {
     Some(attribute_warnings(client).join(" ")).filter(|warning| !warning.is_empty())
 }
 
-pub(in crate::http) fn describe(
+pub(in crate::http) fn describe_certificate(
     view: &View,
     id: &str,
     certificate: &SamlCertificate,
@@ -95,21 +103,26 @@ pub(in crate::http) fn describe(
 async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
     let all = view.all::<SamlCertificate>(&page.query.after);
-    page.respond("certificates", all.map(|(id, certificate)| describe(&view, id, certificate, app.now())))
+    page.respond("certificates", all.map(|(id, certificate)| describe_certificate(&view, id, certificate, app.now())))
 }
 
-async fn create(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let (id, receipt) = change(&app, admin, CreateSamlCertificate, &wait).await?;
+async fn create(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
+    let (id, receipt) = commit_change(&app, admin, CreateSamlCertificate, &wait).await?;
     let view = app.handle.view();
     let certificate = view.get(&id).ok_or_else(|| not_found("SAML certificate", &id))?;
-    Ok((StatusCode::CREATED, with_receipt(describe(&view, &id, certificate, app.now()), &receipt)).into_response())
+    Ok((StatusCode::CREATED, with_receipt(describe_certificate(&view, &id, certificate, app.now()), &receipt))
+        .into_response())
 }
 
 async fn remove(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, DeleteSamlCertificate { id }, &wait).await
 }
@@ -118,7 +131,7 @@ async fn mark_compromised(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(id): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, MarkCertificateCompromised { id }, &wait).await
 }
@@ -127,7 +140,7 @@ async fn publish(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((id, certificate)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Publish }, &wait).await
 }
@@ -136,7 +149,7 @@ async fn activate(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((id, certificate)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Activate }, &wait)
         .await
@@ -146,7 +159,7 @@ async fn unpublish(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((id, certificate)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Unpublish }, &wait)
         .await

@@ -10,12 +10,12 @@ use symbolon_core::admin::{EndAppAccess, EndListedSession, EndSession, EndSessio
 use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
 
-use super::routing::{Need, Routes, action};
+use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
-use super::{Admin, apply_change, change, not_found, receipt_response, with_receipt};
+use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_receipt};
 use crate::http::login::browsers;
 use crate::http::login::session::session_id;
-use crate::http::middleware::read::{Params, PathParams, Wait};
+use crate::http::middleware::read::{Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -23,25 +23,29 @@ use crate::http::{ApiError, App};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/sessions")
-        .delete(end_everything, Need::CHANGE, |op| {
+        .delete(end_cluster_sessions, Requirement::CHANGE, |op| {
             op.summary("Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
                 .with_receipt(200, response::<RevokedSessions>())
         })
         .at("/api/admin/sessions/{sid}")
-        .delete(end_one, Need::CHANGE, |op| {
+        .delete(end_session, Requirement::CHANGE, |op| {
             op.summary("Ends a session by its ID (32 hexadecimal digits).").empty_or_receipt()
         })
         .at("/api/admin/users/{user}/sessions")
-        .get(list, Need::VIEW, |op| {
+        .get(list, Requirement::VIEW, |op| {
             op.summary("Lists a user's browser sessions and the apps that have access to the account.")
                 .errors(&[404])
                 .returns::<SessionList>(200)
         })
-        .delete(end_all, Need::CHANGE, action("Ends all sessions of a user."))
+        .delete(end_user_sessions, Requirement::CHANGE, describe_action("Ends all sessions of a user."))
         .at("/api/admin/users/{user}/sessions/{sid}")
-        .delete(end_listed, Need::CHANGE, action("Ends one session of a user. Other sessions are not affected."))
+        .delete(
+            end_listed_session,
+            Requirement::CHANGE,
+            describe_action("Ends one session of a user. Other sessions are not affected."),
+        )
         .at("/api/admin/users/{user}/apps/{client}")
-        .delete(remove_access, Need::CHANGE, action("Revokes an app's access to a user's account."))
+        .delete(remove_access, Requirement::CHANGE, describe_action("Revokes an app's access to a user's account."))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, PathParams(user): PathParams) -> Result<Response, ApiError> {
@@ -53,7 +57,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, PathParams(user): PathParam
 }
 
 fn render_session(session: &ListedSession) -> BrowserSession {
-    let (browser, system) = browsers::names(session.browser);
+    let (browser, system) = browsers::browser_and_system(session.browser);
     BrowserSession {
         id: session.id(),
         browser: browser.map(str::to_owned),
@@ -75,20 +79,20 @@ fn render_app(app: &ListedApp) -> AuthorizedApp {
     }
 }
 
-async fn end_everything(
+async fn end_cluster_sessions(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (administrators, receipt) = change(&app, admin, RevokeEverything, &wait.or_brief()).await?;
+    let (administrators, receipt) = commit_change(&app, admin, RevokeEverything, &wait.or_brief()).await?;
     Ok(with_receipt(RevokedSessions { administrators }, &receipt))
 }
 
-async fn end_one(
+async fn end_session(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(sid): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let sid = parse_session_id(&sid)?;
     let response = apply_change(&app, admin, EndSession { sid, expires: None }, &wait).await?;
@@ -96,11 +100,11 @@ async fn end_one(
     Ok(response)
 }
 
-async fn end_listed(
+async fn end_listed_session(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((user, sid)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let sid = parse_session_id(&sid)?;
     let response =
@@ -113,14 +117,14 @@ fn parse_session_id(path: &str) -> Result<[u8; 16], ApiError> {
     session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
 }
 
-async fn end_all(
+async fn end_user_sessions(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(user): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let (user, wait) = (resolve_user(&app, user), wait.or_brief());
-    let ((), receipt) = change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
+    let ((), receipt) = commit_change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
     app.notify_user_logout(&user);
     // This is not an error, because the user may have been added on a node whose changes have not arrived yet.
     let is_unknown = app.handle.view().user(&user).is_none();
@@ -132,7 +136,7 @@ async fn remove_access(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((user, client)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let (user, wait) = (resolve_user(&app, user), wait.or_brief());
     app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;

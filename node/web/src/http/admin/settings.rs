@@ -15,13 +15,13 @@ use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{GeneralSection, SectionName, View};
 
 use super::conditional::{atomically, with_etag};
-use super::routing::{Need, Routes};
-use super::{Admin, change, not_found, policies, receipt_response, with_receipt};
-use crate::http::middleware::read::{self, Params, PathParams, Wait};
+use super::routing::{Requirement, Routes};
+use super::{Admin, commit_change, not_found, policies, receipt_response, with_receipt};
+use crate::http::middleware::read::{self, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::{DraftOperation, response};
 use crate::http::{ApiError, App};
-use crate::settings::{Candidate, Mode};
+use crate::settings::{SectionCandidate, UpdateMode};
 
 /// The path below which request bodies may have [`MAX_BODY_BYTES`].
 pub(super) const PATH: &str = "/api/admin/settings";
@@ -39,18 +39,18 @@ pub(super) fn routes() -> Routes {
     };
     Routes::new()
         .at("/api/admin/settings")
-        .get(list, Need::VIEW, |op| {
+        .get(list, Requirement::VIEW, |op| {
             op.summary("Lists the settings that apply on this node, without secrets.").returns::<SettingsList>(200)
         })
         .at("/api/admin/settings/adopt")
-        .post(adopt, Need::ALL_SECTIONS, |op| {
+        .post(adopt_sections, Requirement::ALL_SECTIONS, |op| {
             op.summary("Copies sections of this node's configuration into the cluster.")
                 .body::<AdoptBody>(json!({ "sections": ["mail"] }))
                 .errors(&[409])
                 .with_receipt(200, response::<SettingsList>())
         })
         .at("/api/admin/settings/{section}")
-        .get(show, Need::VIEW, |op| {
+        .get(show, Requirement::VIEW, |op| {
             op.summary(
                 "Returns a section, such as `mail`, `policies`, `keycloak` or `upstream.NAME`, without secrets.",
             )
@@ -59,11 +59,11 @@ pub(super) fn routes() -> Routes {
         })
         .put(
             write,
-            Need::SECTION,
+            Requirement::SECTION,
             saves("Replaces a section on all nodes. Omitted keys, except secrets, return to their defaults."),
         )
-        .patch(write, Need::SECTION, saves("Changes the specified keys of a section on all nodes."))
-        .delete(delete, Need::SECTION, |op| {
+        .patch(write, Requirement::SECTION, saves("Changes the specified keys of a section on all nodes."))
+        .delete(delete, Requirement::SECTION, |op| {
             op.summary("Removes a section. Removing a provider or the directory signs out all of its users.")
                 .errors(&[404, 409])
                 .empty_or_receipt()
@@ -83,7 +83,7 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for LargeJson<T> {
 
 /// All sections, as they apply on this node.
 pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
-    let describe = |name: SectionName| app.settings.describe(&name);
+    let describe = |name: SectionName| app.settings.describe_section(&name);
     let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
     let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
@@ -93,30 +93,30 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
 
 /// One section, as it applies on this node.
 pub(in crate::http) fn section(app: &App, name: &str) -> Result<SettingsSection, ApiError> {
-    section_in(app, &app.handle.view(), name)
+    section_from_view(app, &app.handle.view(), name)
 }
 
 /// The object that a section's name refers to.
-pub(super) fn object(name: &str) -> Result<EditTarget, ApiError> {
+pub(super) fn edit_target(name: &str) -> Result<EditTarget, ApiError> {
     if name == policies::SECTION { Ok(EditTarget::Policies) } else { section_name(name).map(EditTarget::Section) }
 }
 
 /// Like [`section`], for a given state.
-pub(in crate::http) fn section_in(app: &App, view: &View, name: &str) -> Result<SettingsSection, ApiError> {
+pub(in crate::http) fn section_from_view(app: &App, view: &View, name: &str) -> Result<SettingsSection, ApiError> {
     if name == policies::SECTION {
         return Ok(policies::section(view));
     }
-    app.settings.describe_in(view, &section_name(name)?).ok_or_else(|| not_found("section", name))
+    app.settings.describe_section_in(view, &section_name(name)?).ok_or_else(|| not_found("section", name))
 }
 
 /// Validates submitted values in combination with the cluster's value of the section.
-pub(in crate::http) fn resolve(
+pub(in crate::http) fn resolve_update(
     app: &App,
     name: &str,
     values: &BTreeMap<String, Value>,
-    mode: Mode,
-) -> Result<Candidate, ApiError> {
-    Ok(Candidate::resolve(&app.handle.view(), &section_name(name)?, values, mode).map_err(Refusal::from)?)
+    mode: UpdateMode,
+) -> Result<SectionCandidate, ApiError> {
+    Ok(SectionCandidate::resolve(&app.handle.view(), &section_name(name)?, values, mode).map_err(Refusal::from)?)
 }
 
 /// Validates and saves a section, and returns its new state.
@@ -125,34 +125,39 @@ pub(in crate::http) async fn save(
     admin: Admin,
     name: &str,
     body: &SettingsBody,
-    mode: Mode,
-    wait: &Wait,
+    mode: UpdateMode,
+    wait: &WaitParams,
 ) -> Result<(SettingsSection, Receipt), ApiError> {
     let receipt = if name == policies::SECTION {
-        policies::save(app, admin, body.values.clone(), mode == Mode::Replace, wait).await?
+        policies::save(app, admin, body.values.clone(), mode == UpdateMode::Replace, wait).await?
     } else if app.handle.view().is_overridden(&section_name(name)?) {
-        return Err(overridden());
+        return Err(overridden_error());
     } else {
         let save = |admin, view: Arc<View>| async move {
-            let candidate = Candidate::resolve(&view, &section_name(name)?, &body.values, mode);
+            let candidate = SectionCandidate::resolve(&view, &section_name(name)?, &body.values, mode);
             let update = candidate.map_err(Refusal::from)?.into_update();
             save_all(app, admin, vec![update], body.same_users, wait).await
         };
-        atomically(app, admin, object(name)?, save).await?
+        atomically(app, admin, edit_target(name)?, save).await?
     };
     Ok((section(app, name)?, receipt))
 }
 
 /// Removes the cluster's value of a section, also if this node overrides it.
-pub(in crate::http) async fn remove(app: &App, admin: Admin, name: &str, wait: &Wait) -> Result<Receipt, ApiError> {
+pub(in crate::http) async fn remove(
+    app: &App,
+    admin: Admin,
+    name: &str,
+    wait: &WaitParams,
+) -> Result<Receipt, ApiError> {
     if name == policies::SECTION {
         return policies::delete(app, admin, wait).await;
     }
     let section = section_name(name)?;
     if app.handle.view().is_overridden(&section) && app.handle.view().section(&section).is_none() {
-        return Err(overridden());
+        return Err(overridden_error());
     }
-    Ok(change(app, admin, RemoveSettings { section }, &wait.or_brief()).await?.1)
+    Ok(commit_change(app, admin, RemoveSettings { section }, &wait.or_brief()).await?.1)
 }
 
 async fn save_all(
@@ -160,9 +165,9 @@ async fn save_all(
     admin: Admin,
     updates: Vec<SectionUpdate>,
     same_users: bool,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<Receipt, ApiError> {
-    let saved = change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief()).await;
+    let saved = commit_change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief()).await;
     saved.map(|((), receipt)| receipt).map_err(|error| {
         let code = match error.reason.field.as_deref() {
             Some(SaveSettings::UNCONFIRMED) => "same_users_required",
@@ -180,7 +185,7 @@ fn section_name(name: &str) -> Result<SectionName, ApiError> {
     SectionName::parse(name).ok_or_else(|| ApiError::new(404, "not_found", problem))
 }
 
-fn overridden() -> ApiError {
+fn overridden_error() -> ApiError {
     let problem = "this node's configuration sets this section: change it there, or run `symbolon settings adopt` \
                    and then remove it from the configuration";
     ApiError::new(409, "overridden", problem)
@@ -193,7 +198,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
-    Ok(with_etag(&view, &object(&name)?, section_in(&app, &view, &name)?))
+    Ok(with_etag(&view, &edit_target(&name)?, section_from_view(&app, &view, &name)?))
 }
 
 async fn write(
@@ -201,10 +206,10 @@ async fn write(
     admin: Admin,
     method: Method,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     LargeJson(body): LargeJson<SettingsBody>,
 ) -> Result<Response, ApiError> {
-    let mode = if method == Method::PUT { Mode::Replace } else { Mode::Patch };
+    let mode = if method == Method::PUT { UpdateMode::Replace } else { UpdateMode::Patch };
     let (section, receipt) = save(&app, admin, &name, &body, mode, &wait).await?;
     Ok(with_receipt(section, &receipt))
 }
@@ -213,17 +218,17 @@ async fn delete(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let receipt = remove(&app, admin, &name, &wait).await?;
     Ok(receipt_response(&receipt, &wait, None))
 }
 
 /// Copies sections of this node's configuration into the cluster.
-async fn adopt(
+async fn adopt_sections(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     LargeJson(body): LargeJson<AdoptBody>,
 ) -> Result<Response, ApiError> {
     let has_policies = app.handle.view().config.policies.is_some();
@@ -255,7 +260,7 @@ async fn local_updates(app: &App, names: Vec<SectionName>) -> Result<Vec<Section
         for name in names {
             let qualified =
                 |invalid: Invalid| Invalid { field: format!("{name}.{}", invalid.field).into(), ..invalid };
-            updates.extend(settings.local_candidate(&name).map_err(qualified)?.map(Candidate::into_update));
+            updates.extend(settings.local_candidate(&name).map_err(qualified)?.map(SectionCandidate::into_update));
         }
         Ok::<_, Refusal>(updates)
     };

@@ -1,4 +1,4 @@
-//! One node's part of a settings test: it contacts the servers that the section names, through the node's ports.
+//! Tests a settings section on this node, by contacting the servers that the section names.
 
 use std::time::Duration;
 
@@ -17,20 +17,20 @@ use zeroize::{Zeroize, Zeroizing};
 
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{App, ops};
-use crate::settings::Candidate;
+use crate::settings::SectionCandidate;
 
 /// The time for all checks of one node.
 const TIMEOUT: Duration = Duration::from_secs(7);
 /// Shorter secrets are not redacted: they occur in unrelated text, where a redaction would reveal them.
 const MIN_REDACTED_BYTES: usize = 6;
-const VALID: &str = "the settings are valid, and this node supports them";
+const VALID_MESSAGE: &str = "the settings are valid, and this node supports them";
 const NOT_CONFIGURED: &str = "this section is not configured on this node";
 
 /// What a node is asked to test.
 #[derive(Serialize, Deserialize)]
 pub(in crate::http) struct ProbeRequest {
     pub section: String,
-    /// The encoded [`Candidate`], with its secrets. `None` if only configuration files set the section.
+    /// The encoded [`SectionCandidate`], with its secrets. `None` if only configuration files set the section.
     pub candidate: Option<String>,
     /// Whether a node that overrides the section tests its own values instead of the candidate.
     pub tests_current: bool,
@@ -52,12 +52,12 @@ pub(in crate::http) async fn run(app: &App, request: &ProbeRequest, to: Option<S
             let (settings, name) = (app.settings.clone(), name.clone());
             app.blocking_pool.compute(move || settings.local_candidate(&name)).await.unwrap_or(Ok(None))
         }
-        (_, encoded) => encoded.as_ref().map(|encoded| Candidate::from_bytes(encoded.as_bytes())).transpose(),
+        (_, encoded) => encoded.as_ref().map(|encoded| SectionCandidate::from_bytes(encoded.as_bytes())).transpose(),
     };
     let mut report = match candidate {
-        Ok(Some(candidate)) => check_in_time(app, &candidate, request.user.clone(), to).await,
-        Ok(None) => only(Err(NOT_CONFIGURED.to_owned())),
-        Err(invalid) => only(Err(invalid.to_string())),
+        Ok(Some(candidate)) => check_with_timeout(app, &candidate, request.user.clone(), to).await,
+        Ok(None) => single_result(Err(NOT_CONFIGURED.to_owned())),
+        Err(invalid) => single_result(Err(invalid.to_string())),
     };
     report.lines.extend(overridden.map(|_| match request.tests_current {
         true => "tested the values in this node's configuration file, which overrides this section".to_owned(),
@@ -68,21 +68,26 @@ pub(in crate::http) async fn run(app: &App, request: &ProbeRequest, to: Option<S
     report
 }
 
-async fn check_in_time(app: &App, candidate: &Candidate, user: Option<String>, to: Option<String>) -> ProbeReport {
+async fn check_with_timeout(
+    app: &App,
+    candidate: &SectionCandidate,
+    user: Option<String>,
+    to: Option<String>,
+) -> ProbeReport {
     let checks = async {
         match (candidate.mail(), candidate.directory(), candidate.upstream()) {
             (Some(mail), _, _) => check_mail(app, mail, to).await,
             (_, Some(directory), _) => check_directory(app, directory, user).await,
             (_, _, Some(upstream)) => Ok(check_upstream(app, &upstream).await),
             _ if *candidate.section() == SectionName::General(GeneralSection::Backups) => {
-                ops::backups::test(app).await.ok_or_else(|| NOT_CONFIGURED.to_owned())
+                ops::backups::test_backup_setup(app).await.ok_or_else(|| NOT_CONFIGURED.to_owned())
             }
             _ if matches!(
                 candidate.section(),
                 SectionName::Pages | SectionName::Keycloak | SectionName::General(_)
             ) =>
             {
-                Ok(only(Ok(VALID.to_owned())))
+                Ok(single_result(Ok(VALID_MESSAGE.to_owned())))
             }
             _ => Err(NOT_CONFIGURED.to_owned()),
         }
@@ -96,9 +101,9 @@ async fn check_in_time(app: &App, candidate: &Candidate, user: Option<String>, t
         None => Err(format!("no response within {seconds} s")),
     };
     let outcome = tokio::time::timeout(TIMEOUT, checks).await.unwrap_or_else(late);
-    let mut report = outcome.unwrap_or_else(|problem| only(Err(problem)));
-    let secrets = secrets_of(candidate);
-    report.lines.iter_mut().for_each(|line| *line = sanitized(line, &secrets));
+    let mut report = outcome.unwrap_or_else(|problem| single_result(Err(problem)));
+    let secrets = secrets_to_redact(candidate);
+    report.lines.iter_mut().for_each(|line| *line = sanitize_message(line, &secrets));
     report
 }
 
@@ -107,12 +112,12 @@ async fn check_mail(app: &App, mail: &MailSettings, to: Option<String>) -> Resul
         check_host(app, &server.host).await?;
     }
     let relay = app.settings.connector().relay(mail)?;
-    let mut report = only(match relay.clone().and_then(|relay| relay.probe()) {
+    let mut report = single_result(match relay.clone().and_then(|relay| relay.probe()) {
         Some(probe) => probe.await,
-        None => Ok(VALID.to_owned()),
+        None => Ok(VALID_MESSAGE.to_owned()),
     });
     if let Some(to) = to.filter(|_| !report.has_failed) {
-        let message = app.compose(Recipient { user: String::new(), email: to.clone() }, "", &MailKind::Test);
+        let message = app.compose_mail(Recipient { user: String::new(), email: to.clone() }, "", &MailKind::Test);
         let sent = match relay {
             Some(relay) => relay.send(message.into()).await,
             None => app.mailer.try_once(message).await,
@@ -133,7 +138,7 @@ async fn check_directory(
     }
     Ok(match app.settings.connector().directory(settings)?.and_then(|directory| directory.probe(user)) {
         Some(probe) => probe.await,
-        None => only(Ok(VALID.to_owned())),
+        None => single_result(Ok(VALID_MESSAGE.to_owned())),
     })
 }
 
@@ -151,17 +156,17 @@ async fn check_upstream(app: &App, upstream: &Upstream) -> ProbeReport {
         match probe_upstream(&view, upstream, &responses) {
             ProbeStep::Send(call) => responses.push(app.blocking_pool.probe(call).await),
             ProbeStep::Passed(lines) => return ProbeReport { has_failed: false, lines },
-            ProbeStep::Failed(problem) => return only(Err(problem)),
+            ProbeStep::Failed(problem) => return single_result(Err(problem)),
         }
     }
 }
 
-fn only(outcome: Result<String, String>) -> ProbeReport {
+fn single_result(outcome: Result<String, String>) -> ProbeReport {
     ProbeReport::from_iter([outcome])
 }
 
 /// The candidate's secrets, in each form in which a server receives them and could quote them.
-fn secrets_of(candidate: &Candidate) -> Vec<Zeroizing<String>> {
+fn secrets_to_redact(candidate: &SectionCandidate) -> Vec<Zeroizing<String>> {
     let mut secrets = Vec::new();
     if let Some(MailSettings { user, password, oauth, .. }) = candidate.mail() {
         // These are the encodings of AUTH PLAIN and AUTH LOGIN.
@@ -176,7 +181,7 @@ fn secrets_of(candidate: &Candidate) -> Vec<Zeroizing<String>> {
 }
 
 /// A message as one line without secrets. It may quote another server.
-fn sanitized(message: &str, secrets: &[Zeroizing<String>]) -> String {
+fn sanitize_message(message: &str, secrets: &[Zeroizing<String>]) -> String {
     let redacted =
         secrets.iter().fold(message.to_owned(), |text, secret| text.replace(secret.as_str(), "(redacted)"));
     redacted.replace(char::is_control, " ")
@@ -189,6 +194,6 @@ mod tests {
     #[test]
     fn quoted_secrets_and_line_breaks_are_removed() {
         let secrets = ["hunter22", "aHVudGVyMjI="].map(|secret| Zeroizing::new(secret.to_owned()));
-        assert_eq!(sanitized("535 hunter22\naHVudGVyMjI=", &secrets), "535 (redacted) (redacted)");
+        assert_eq!(sanitize_message("535 hunter22\naHVudGVyMjI=", &secrets), "535 (redacted) (redacted)");
     }
 }

@@ -7,7 +7,7 @@ use axum::extract::State;
 use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::query::MAX_QUESTION_BYTES;
+use symbolon_core::query::MAX_QUERY_BYTES;
 use symbolon_core::state::{Capability, SectionName};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use symbolon_server_base::formats::mail_message::is_email_address;
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use zeroize::Zeroizing;
 
 use super::node_name::name_or_id;
-use super::routing::{Need, Routes};
+use super::routing::{Requirement, Routes};
 use super::settings::{self, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
 use super::{Admin, policies};
@@ -24,7 +24,7 @@ use crate::http::middleware::read::PathParams;
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::query::settings_test::KIND;
 use crate::http::{ApiError, App};
-use crate::settings::Mode;
+use crate::settings::UpdateMode;
 
 /// The wait for a member. It is longer than the member's own limit, and shorter than the CLI's wait for this node.
 const MEMBER_TIMEOUT: Duration = Duration::from_millis(8500);
@@ -32,7 +32,7 @@ const MEMBER_TIMEOUT: Duration = Duration::from_millis(8500);
 const MAX_USER_BYTES: usize = 256;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().at("/api/admin/settings/{section}/test").post(handle, Need::SECTION, |op| {
+    Routes::new().at("/api/admin/settings/{section}/test").post(handle_test, Requirement::SECTION, |op| {
         op.summary("Tests changes to a section on every node, without saving them.")
             .body::<SettingsTestBody>(json!({ "values": { "name": "Example Org" } }))
             .errors(&[404])
@@ -40,18 +40,18 @@ pub(super) fn routes() -> Routes {
     })
 }
 
-async fn handle(
+async fn handle_test(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(section): PathParams,
     LargeJson(body): LargeJson<SettingsTestBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    Ok(to_json(test(&app, admin, &section, body).await?))
+    Ok(to_json(test_section(&app, admin, &section, body).await?))
 }
 
 /// Applies the body's values to the stored section, and tests the result on all members concurrently. Without values,
 /// each member tests the section that is in effect there.
-pub(in crate::http) async fn test(
+pub(in crate::http) async fn test_section(
     app: &Arc<App>,
     admin: Admin,
     section: &str,
@@ -62,7 +62,7 @@ pub(in crate::http) async fn test(
     let (to, user) = (filled(&body.to), filled(&body.user));
     check_options(section, to.as_deref(), user.as_deref())?;
     if section == policies::SECTION {
-        return policies::test(app, body.values).await;
+        return policies::preview_policies(app, body.values).await;
     }
     let view = app.members.view();
     let tests_current = body.values.is_empty();
@@ -70,12 +70,12 @@ pub(in crate::http) async fn test(
         SectionName::parse(section).is_some_and(|name| view.is_overridden(&name) && view.section(&name).is_none());
     let candidate = match tests_current && is_only_in_file {
         true => None,
-        false => Some(settings::resolve(app, section, &body.values, Mode::Patch)?),
+        false => Some(settings::resolve_update(app, section, &body.values, UpdateMode::Patch)?),
     };
     let candidate = candidate.map(|candidate| String::from_utf8_lossy(&candidate.to_bytes()).into_owned());
     let request = ProbeRequest { section: section.to_owned(), candidate, tests_current, user };
     let question = Arc::new(Zeroizing::new(serde_json::to_vec(&request).expect("strings can be encoded")));
-    if question.len() > MAX_QUESTION_BYTES {
+    if question.len() > MAX_QUERY_BYTES {
         return Err(ApiError::new(
             400,
             "invalid",
@@ -85,10 +85,10 @@ pub(in crate::http) async fn test(
     tracing::info!(actor = ?admin.0, section, "testing settings on all members");
     let capability = SectionName::parse(section).map_or(Capability::SETTINGS, |name| name.capability());
     let mut tests = JoinSet::new();
-    for member in app.members.others() {
+    for member in app.members.other_members() {
         tests.spawn(test_member(app.clone(), member, capability, question.clone()));
     }
-    let own = result(app, view.identity.node, Ok(settings_probe::run(app, &request, to).await));
+    let own = node_test_result(app, view.identity.node, Ok(settings_probe::run(app, &request, to).await));
     let mut nodes = tests.join_all().await;
     nodes.sort_by(|one, other| one.node.cmp(&other.node));
     nodes.insert(0, own);
@@ -121,18 +121,18 @@ async fn test_member(
     // An older build would reject a large query before it reads the kind, and has no use for the secrets in it.
     let view = app.members.view();
     if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&capability)) {
-        return result(&app, member, Err(PeerQueryError::Older));
+        return node_test_result(&app, member, Err(PeerQueryError::Older));
     }
-    let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.ask(member, KIND, &question)).await;
+    let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.send_query(member, KIND, &question)).await;
     let late = |_| Err(PeerQueryError::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
     let report = answer.unwrap_or_else(late).and_then(|answer| {
         serde_json::from_slice(&answer)
             .map_err(|problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}")))
     });
-    result(&app, member, report)
+    node_test_result(&app, member, report)
 }
 
-fn result(app: &App, node: NodeId, report: Result<ProbeReport, PeerQueryError>) -> NodeTestResult {
+fn node_test_result(app: &App, node: NodeId, report: Result<ProbeReport, PeerQueryError>) -> NodeTestResult {
     let (status, detail) = match report {
         Ok(ProbeReport { has_failed, lines }) => (if has_failed { "failed" } else { "passed" }, lines.join("\n")),
         Err(PeerQueryError::Refused(problem)) => ("failed", problem),

@@ -11,23 +11,23 @@ use symbolon_core::admin::{
     AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
 use symbolon_core::login::foreign_hash;
-use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, RecordInvitation, Weakness};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, PasswordWeakness, RecordInvitation};
 use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, check_form};
+use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 use zeroize::Zeroizing;
 
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes, action};
-use super::{Admin, apply_change, change, not_found, receipt_response, with_warning};
+use super::routing::{Requirement, Routes, describe_action};
+use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_warning};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, Params, PathParams, Wait};
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
+use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::openapi::{DraftOperation, response, schema_ref};
 use crate::http::{ApiError, App};
 
@@ -51,57 +51,65 @@ const READ_ONLY: ReadOnly = ReadOnly {
 
 pub(super) fn routes() -> Routes {
     let creates_link = |op: DraftOperation| {
-        op.query(&[("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false))])
-            .errors(&[404, 502])
-            .returns::<PasswordLink>(201)
+        op.query_parameters(&[(
+            "mail?",
+            "Set to `false` to return the link without emailing it to the user.",
+            json!(false),
+        )])
+        .errors(&[404, 502])
+        .returns::<PasswordLink>(201)
     };
     Routes::new()
         .at("/api/admin/users")
-        .get(list, Need::VIEW_USERS, |op| op.summary("Lists users.").paged("users", schema_ref("User")))
-        .post(add, Need::CHANGE, |op| {
+        .get(list, Requirement::VIEW_USERS, |op| op.summary("Lists users.").paginated("users", schema_ref("User")))
+        .post(add_user, Requirement::CHANGE, |op| {
             op.summary("Creates a user with a password or an Argon2id password hash.")
-                .json(schema_ref("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
+                .json_body(schema_ref("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
                 .errors(&[404, 409])
                 .with_receipt(201, response::<CreatedUser>())
         })
         .at("/api/admin/users/{name}")
-        .get(show, Need::VIEW_USERS, |op| {
-            op.summary("Returns a user.").errors(&[404]).responds(200, schema_ref("User"))
+        .get(show_user, Requirement::VIEW_USERS, |op| {
+            op.summary("Returns a user.").errors(&[404]).example_response(200, schema_ref("User"))
         })
-        .put_and_patch(edit, Need::CHANGE, |op| {
+        .put_and_patch(edit_user, Requirement::CHANGE, |op| {
             op.summary(
                 "Updates the specified fields. A `null` value removes a field. `groups` replaces all memberships. \
                  A different password ends all of the user's sessions.",
             )
-            .json(schema_ref("UserProfile"), json!({ "email": "ada@example.org" }))
+            .json_body(schema_ref("UserProfile"), json!({ "email": "ada@example.org" }))
             .errors(&[404])
             .empty_or_receipt()
         })
-        .delete(remove, Need::CHANGE, |op| {
+        .delete(remove, Requirement::CHANGE, |op| {
             op.summary("Deletes a user, and revokes their sessions and tokens.")
                 .errors(&[404, 409])
                 .empty_or_receipt()
         })
         .at("/api/admin/users/{name}/disabled")
-        .put(disable, Need::CHANGE, action("Disables a user, and revokes their sessions and tokens."))
-        .delete(enable, Need::CHANGE, action("Enables a disabled user."))
+        .put(
+            disable_user,
+            Requirement::CHANGE,
+            describe_action("Disables a user, and revokes their sessions and tokens."),
+        )
+        .delete(enable_user, Requirement::CHANGE, describe_action("Enables a disabled user."))
         .at("/api/admin/users/{name}/factors")
         .delete(
             reset_factors,
-            Need::CHANGE,
-            action("Removes a user's second factors and passkeys, for example after a device is lost."),
+            Requirement::CHANGE,
+            describe_action("Removes a user's second factors and passkeys, for example after a device is lost."),
         )
         .at("/api/admin/users/{name}/groups/{group}")
-        .put(join, Need::CHANGE, action("Adds a user to a group."))
-        .delete(leave, Need::CHANGE, action("Removes a user from a group."))
+        .put(add_to_group, Requirement::CHANGE, describe_action("Adds a user to a group."))
+        .delete(remove_from_group, Requirement::CHANGE, describe_action("Removes a user from a group."))
         .at("/api/admin/users/{name}/invitation")
-        .post(invite, Need::CREATE_LINKS, move |op| {
+        .post(invite_user, Requirement::CREATE_LINKS, move |op| {
             creates_link(op.summary(
                 "Creates a single-use invitation link, valid for 7 days, that lets a new user set a password.",
             ))
         })
         .at("/api/admin/users/{name}/reset")
-        .post(reset, Need::CREATE_LINKS, move |op| {
+        .post(create_reset_link, Requirement::CREATE_LINKS, move |op| {
             creates_link(op.summary(
                 "Creates a single-use password reset link, valid for one day. The current password remains valid \
                  until the link is used.",
@@ -109,7 +117,7 @@ pub(super) fn routes() -> Routes {
         })
 }
 
-fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
+fn parse_password(body: &UserBody) -> Result<Option<Password>, ApiError> {
     let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
     match (&body.password, &body.password_hash) {
         (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
@@ -117,7 +125,7 @@ fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
             invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
         }
         (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
-        (None, Some(hash)) => match check_form(hash) {
+        (None, Some(hash)) => match validate_hash(hash) {
             Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
             Err(problem) => invalid(format!("password_hash: {problem}")),
         },
@@ -130,7 +138,7 @@ fn password_warning(app: &App, name: &str, password: Option<&Zeroizing<String>>)
     let view = app.handle.view();
     let weakness = view.check_new_password(name, view.user(name)?.profile, password?).err()?;
     Some(match weakness {
-        Weakness::Short(count) => format!("the password is shorter than the recommended {count} characters"),
+        PasswordWeakness::Short(count) => format!("the password is shorter than the recommended {count} characters"),
         easy_to_guess => easy_to_guess.to_string(),
     })
 }
@@ -153,7 +161,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         current_groups: Some(current_groups).filter(|current| *current != groups),
         groups,
         role_withheld: view.has_withheld_role(name).then(|| UserDenial::RoleWithheld.to_string()),
-        profile: fields_of(user.profile),
+        profile: to_fields(user.profile),
     })
 }
 
@@ -169,34 +177,38 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     page.respond("users", names.filter_map(|name| render(&view, name)))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+async fn show_user(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    PathParams(name): PathParams,
+) -> Result<Response, ApiError> {
     let name = resolve_user(&app, name);
     let view = app.handle.view();
     let user = render(&view, &name).ok_or_else(|| not_found("user", &name))?;
     Ok(with_etag(&view, &EditTarget::User(name), user))
 }
 
-async fn add(
+async fn add_user(
     State(app): State<Arc<App>>,
     admin: Admin,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: a username is required");
     let typed = body.username.clone().ok_or_else(missing)?;
-    let (groups, password) = (group_keys(&app, &body.groups.clone().unwrap_or_default()), password_of(&body)?);
+    let (groups, password) = (group_keys(&app, &body.groups.clone().unwrap_or_default()), parse_password(&body)?);
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
-    let (sub, receipt) = change(&app, admin, question, &wait).await?;
+    let (sub, receipt) = commit_change(&app, admin, question, &wait).await?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
     let warning = password_warning(&app, &user.username, body.password.as_ref());
     Ok((StatusCode::CREATED, with_warning(user, &receipt, warning)).into_response())
 }
 
-async fn edit(
+async fn edit_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     let (id, wait) = (resolve_user(&app, name.clone()), wait.or_brief());
@@ -210,11 +222,11 @@ async fn edit(
         return Err(ApiError::new(400, "invalid", message));
     }
     let current = render(&app.handle.view(), &id);
-    let outdated = READ_ONLY.take(&mut fields, current.as_ref().map(fields_of).as_ref())?;
+    let outdated = READ_ONLY.strip_from(&mut fields, current.as_ref().map(to_fields).as_ref())?;
     let named = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
     let body: UserBody = serde_path_to_error::deserialize(Value::Object(fields))
         .map_err(|error| ApiError::new(400, "invalid", error.to_string()))?;
-    let password = password_of(&body)?;
+    let password = parse_password(&body)?;
     if let Some(field) = named.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password)) {
         let problem = format!("{field}: a password cannot be removed; set a new one, or omit this field");
         return Err(ApiError::new(400, "invalid", problem));
@@ -238,27 +250,27 @@ async fn remove(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = resolve_user(&app, name);
     reduce_access(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_brief()).await
 }
 
-async fn disable(
+async fn disable_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = resolve_user(&app, name);
     reduce_access(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_brief()).await
 }
 
-async fn enable(
+async fn enable_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, SetDisabled { name: resolve_user(&app, name), disabled: false }, &wait).await
 }
@@ -267,12 +279,12 @@ async fn reset_factors(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief()).await
 }
 
-async fn invite(
+async fn invite_user(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
@@ -281,7 +293,7 @@ async fn invite(
     make_link(&app, admin, &name, LinkPurpose::Invitation, &by_mail).await
 }
 
-async fn reset(
+async fn create_reset_link(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams(name): PathParams,
@@ -299,7 +311,7 @@ async fn make_link(
 ) -> Result<Response, ApiError> {
     let user = resolve_user(app, name.to_owned());
     let IssuedLink { address, expires, mailed_to } =
-        link_for(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
+        create_password_link(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
     let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
     no_store(response.headers_mut());
@@ -316,7 +328,7 @@ pub(in crate::http) struct IssuedLink {
 
 /// Creates a link with which a user sets a password. The link grants access to the account, so the help desk sees it
 /// only if it cannot be emailed.
-pub(in crate::http) async fn link_for(
+pub(in crate::http) async fn create_password_link(
     app: &App,
     admin: Admin,
     user: &str,
@@ -326,7 +338,7 @@ pub(in crate::http) async fn link_for(
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
     let subject = question().subject();
-    let (link, _) = change(app, admin.clone(), question(), &Wait::default()).await?;
+    let (link, _) = commit_change(app, admin.clone(), question(), &WaitParams::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
     let is_helper = match &actor {
         Actor::ApiToken(token) => token.check(Permission::Change).is_err(),
@@ -349,18 +361,18 @@ pub(in crate::http) async fn link_for(
         let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { unsent };
         let record = RecordInvitation { like: question(), address: mailed_to.clone(), delivery };
         // The link is valid without its record.
-        if let Err(error) = change(app, admin, record, &Wait::default()).await {
+        if let Err(error) = commit_change(app, admin, record, &WaitParams::default()).await {
             tracing::warn!(error = error.message, "could not add an invitation to the pending invitations");
         }
     }
     Ok(IssuedLink { address, expires: link.expires, mailed_to })
 }
 
-async fn join(
+async fn add_to_group(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((user, group)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let user = resolve_user(&app, user);
     let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: true };
@@ -368,11 +380,11 @@ async fn join(
     Ok(receipt_response(&receipt, &wait, warning))
 }
 
-async fn leave(
+async fn remove_from_group(
     State(app): State<Arc<App>>,
     admin: Admin,
     PathParams((user, group)): PathParams<(String, String)>,
-    Params(wait): Params<Wait>,
+    Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let user = resolve_user(&app, user);
     let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: false };
@@ -380,7 +392,13 @@ async fn leave(
 }
 
 /// Applies a change that reduces a user's access. The response warns if no administrator remains.
-async fn reduce_access<Q>(app: &App, admin: Admin, question: Q, user: &str, wait: &Wait) -> Result<Response, ApiError>
+async fn reduce_access<Q>(
+    app: &App,
+    admin: Admin,
+    question: Q,
+    user: &str,
+    wait: &WaitParams,
+) -> Result<Response, ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
@@ -395,7 +413,7 @@ async fn change_rights<Q>(
     admin: Admin,
     question: Q,
     user: &str,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<(Receipt, Option<String>), ApiError>
 where
     Q: Question<Answer = Result<(), Refusal>>,
@@ -405,7 +423,7 @@ where
     let rank = |view: &View| (view.is_admin(user), view.is_helper(user));
     let former_rank = rank(&app.handle.view());
     let was_admin = administers(&app.handle.view(), user);
-    let ((), receipt) = change(app, admin, question, wait).await?;
+    let ((), receipt) = commit_change(app, admin, question, wait).await?;
     let view = app.handle.view();
     if rank(&view) > former_rank && view.exposure(user).is_some_and(|exposure| exposure.has_credential()) {
         let warning = format!(

@@ -11,7 +11,7 @@ use symbolon_core::state::{AppProtocol, Client, View};
 use crate::http::App;
 use crate::http::middleware::routing::Routes;
 use crate::http::ops;
-use crate::recipes::{Values, values};
+use crate::recipes::{RecipeValues, values};
 
 pub(super) fn routes() -> Routes {
     forward_auth::routes().merge(ldap::routes()).merge(saml::routes()).merge(mcp::routes())
@@ -29,7 +29,7 @@ pub(super) fn connection(app: &App, view: &View, id: &str, client: &Client) -> A
         issuer: view.config.issuer.trim_end_matches('/').to_owned(),
         nodes: members.into_iter().map(|(_, address)| address.to_owned()).collect(),
         ca: private_ca(app, client.protocol()),
-        facts: facts(app, view, id, client),
+        facts: node_values(app, view, id, client),
     }
 }
 
@@ -40,19 +40,19 @@ pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
         matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) || app.callers.proxies.is_empty();
     // LDAP clients connect by each node's own name, which the ACME certificate may lack.
     let has_acme =
-        protocol != AppProtocol::Ldap && ops::acme(app).is_some_and(|acme| acme.settings.has_acme_issuer());
+        protocol != AppProtocol::Ldap && ops::acme_state(app).is_some_and(|acme| acme.settings.has_acme_issuer());
     values::read_private_ca(&app.ca_files.as_ref().filter(|_| sees_node && !has_acme)?.ca_path()?)
 }
 
 /// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They
 /// become [`Connection::facts`](crate::recipes::protocols::Connection::facts) in the CLI and the console, and must not
 /// contain secrets.
-fn facts(app: &App, view: &View, id: &str, client: &Client) -> Values {
+fn node_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
     match client.protocol() {
-        AppProtocol::OpenId => Values::new(),
-        AppProtocol::ForwardAuth => forward_auth::facts(app, view, id, client),
-        AppProtocol::Ldap => ldap::facts(app, view, id, client),
-        AppProtocol::Saml => saml::facts(app, view, id, client),
-        AppProtocol::Mcp => mcp::facts(app, view, id, client),
+        AppProtocol::OpenId => RecipeValues::new(),
+        AppProtocol::ForwardAuth => forward_auth::node_values(app, view, id, client),
+        AppProtocol::Ldap => ldap::node_values(app, view, id, client),
+        AppProtocol::Saml => saml::node_values(app, view, id, client),
+        AppProtocol::Mcp => mcp::node_values(app, view, id, client),
     }
 }

@@ -17,10 +17,10 @@ use tokio::task::JoinSet;
 
 use super::apps::is_loopback;
 use super::frame::{Frame, MenuItem};
-use super::{Console, parameter};
+use super::{Console, query_param};
 use crate::http::App;
 use crate::http::admin::issuer_url;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::render;
 use crate::http::peer::query::issuer::{IssuerResponse, KIND};
 use crate::i18n::SafeHtml;
@@ -32,7 +32,7 @@ pub(super) const PAGE: &str = "/ui/advanced/address";
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PAGE, get(show, Need::VIEW))
+    Routes::new().route(PAGE, get(show, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -45,7 +45,7 @@ struct AddressPage<'a> {
     issuer_node: Option<Arc<str>>,
     /// The number of apps that have the issuer URL in their settings.
     apps: usize,
-    /// The upstream providers that redirect people back to the issuer URL.
+    /// The upstream providers that redirect users back to the issuer URL.
     providers: String,
     nodes: Vec<NodeIssuer>,
     /// The address of this node, if other machines cannot reach that address.
@@ -74,7 +74,7 @@ impl AddressPage<'_> {
 
 impl NodeIssuer {
     /// The environment variable that sets the issuer on the node.
-    fn variable(&self) -> Option<&str> {
+    fn env_variable(&self) -> Option<&str> {
         self.named.as_ref()?.place.variable.as_deref()
     }
 
@@ -103,7 +103,7 @@ fn edit_commands(IssuerLocation { file, is_in_file, has_section, .. }: &IssuerLo
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let (view, text) = (console.view(), &console.app.text);
-    let typed = parameter(&query, "new").unwrap_or_default().trim().to_owned();
+    let typed = query_param(&query, "new").unwrap_or_default().trim().to_owned();
     let is_plain =
         |address: &String| address.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
     let (new, problem) = match parse_issuer(&typed, console.app.over_tls) {
@@ -121,7 +121,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         issuer_node: issuer_url::single_point_of_failure(&view),
         apps: view.all::<Client>("").count(),
         providers: providers.map(String::as_str).collect::<Vec<_>>().join(", "),
-        nodes: nodes(&console.app).await,
+        nodes: node_issuers(&console.app).await,
         only_here: Some(view.config.address.as_str()).filter(|address| is_loopback(address)),
         typed,
         problem,
@@ -130,18 +130,18 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 /// All nodes by name, each with the issuer setting that it reports.
-async fn nodes(app: &Arc<App>) -> Vec<NodeIssuer> {
+async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     let mut tasks = JoinSet::new();
-    for node in app.members.others() {
+    for node in app.members.other_members() {
         let app = app.clone();
         tasks.spawn(async move {
-            let responses = tokio::time::timeout(NODE_TIMEOUT, app.members.ask(node, KIND, &[])).await;
+            let responses = tokio::time::timeout(NODE_TIMEOUT, app.members.send_query(node, KIND, &[])).await;
             (node, responses.ok().and_then(Result::ok).and_then(|answer| serde_json::from_slice(&answer).ok()))
         });
     }
     let view = app.handle.view();
     let mut responses: BTreeMap<NodeId, Option<IssuerResponse>> =
-        BTreeMap::from([(view.identity.node, Some(IssuerResponse::local(app)))]);
+        BTreeMap::from([(view.identity.node, Some(IssuerResponse::for_this_node(app)))]);
     // The tasks do not panic, so all answers arrive here.
     while let Some(answer) = tasks.join_next().await {
         responses.extend(answer);

@@ -14,12 +14,12 @@ use symbolon_core::state::{Client, CollectionInfo, CollectionValue, KeyStage, Sc
 use symbolon_core::time::Wall;
 
 use super::frame::{Frame, MenuItem};
-use super::{Console, parameter};
+use super::{Console, query_param};
 use crate::http::ApiError;
 use crate::http::admin::node_name::name_or_id;
-use crate::http::console::routing::{Need, Routes, get, post};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
-use crate::http::middleware::read::{self, Wait};
+use crate::http::console::routing::{Requirement, Routes, get, post};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use crate::http::middleware::read::{self, WaitParams};
 use crate::http::pages::problem::problem_page;
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
@@ -32,11 +32,17 @@ const KID_PREFIX_CHARS: usize = 8;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(show, Need::VIEW))
-        .route("/ui/advanced/scopes", post(submit_scope, Need::CHANGE))
-        .route("/ui/advanced/scopes/{id}/delete", get(confirm_delete, Need::VIEW).post(delete, Need::CHANGE))
-        .route("/ui/advanced/keys/replace", post(rotate_key, Need::CHANGE))
-        .route("/ui/advanced/keys/{kid}/withdraw", get(confirm_withdraw, Need::VIEW).post(withdraw, Need::CHANGE))
+        .route(PAGE, get(show, Requirement::VIEW))
+        .route("/ui/advanced/scopes", post(submit_scope, Requirement::CHANGE))
+        .route(
+            "/ui/advanced/scopes/{id}/delete",
+            get(confirm_delete, Requirement::VIEW).post(delete, Requirement::CHANGE),
+        )
+        .route("/ui/advanced/keys/replace", post(rotate_key, Requirement::CHANGE))
+        .route(
+            "/ui/advanced/keys/{kid}/withdraw",
+            get(confirm_withdraw, Requirement::VIEW).post(withdraw_key, Requirement::CHANGE),
+        )
 }
 
 #[derive(Template)]
@@ -69,7 +75,7 @@ struct SigningKeyRow {
     node: String,
     is_own: bool,
     algorithm: &'static str,
-    stage: Stage,
+    stage: DisplayedKeyStage,
     /// When the key stops signing, or stops verifying.
     until: Option<Wall>,
     life: Vec<KeyPhase>,
@@ -78,7 +84,7 @@ struct SigningKeyRow {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum DisplayedKeyStage {
     Upcoming,
     Active,
     Retiring,
@@ -106,11 +112,11 @@ struct ConfirmPage {
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let view = console.view();
-    render(&page(&console, &view, &query))
+    render(&build_page(&console, &view, &query))
 }
 
-fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> {
-    let after = parameter(query, "after").unwrap_or_default();
+fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> {
+    let after = query_param(query, "after").unwrap_or_default();
     let mut apps: BTreeMap<&str, usize> = BTreeMap::new();
     for scope in view.all::<Client>("").flat_map(|(_, client)| &client.scopes) {
         *apps.entry(scope).or_default() += 1;
@@ -124,8 +130,8 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     let has_more = scopes.len() > SCOPES_PER_PAGE;
     scopes.truncate(SCOPES_PER_PAGE);
     let next = scopes.last().map(|last| last.name).filter(|_| has_more);
-    // The query string may name a scope that somebody wants to change.
-    let scope = parameter(query, "scope").unwrap_or_default();
+    // The query string may name a scope to edit.
+    let scope = query_param(query, "scope").unwrap_or_default();
     let description = view.get::<Scope>(&scope).map(|known| known.description.clone()).unwrap_or_default();
     let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
     let (from, to) = (now.before(lifetime / 3), now.after(lifetime + lifetime / 10));
@@ -134,7 +140,7 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(MenuItem::Advanced, query);
     let issuer = &view.config.issuer;
-    let basis = snapshot(view, &scope).basis();
+    let basis = snapshot(view, &scope).baseline();
     AdvancedPage { frame, basis, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
 }
 
@@ -142,10 +148,10 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
     let published = &key.published;
     let ends = published.published.after(view.config.tokens.key_lifetime);
     let (stage, until) = match published.stage {
-        _ if view.key_is_withdrawn(&published.kid) => (Stage::Withdrawn, None),
-        KeyStage::Upcoming => (Stage::Upcoming, None),
-        KeyStage::Active => (Stage::Active, Some(ends)),
-        KeyStage::Retiring(until) => (Stage::Retiring, Some(until)),
+        _ if view.key_is_withdrawn(&published.kid) => (DisplayedKeyStage::Withdrawn, None),
+        KeyStage::Upcoming => (DisplayedKeyStage::Upcoming, None),
+        KeyStage::Active => (DisplayedKeyStage::Active, Some(ends)),
+        KeyStage::Retiring(until) => (DisplayedKeyStage::Retiring, Some(until)),
     };
     let percent =
         |at: Wall| 100.0 * at.0.clamp(from.0, to.0).saturating_sub(from.0) as f64 / (to.0 - from.0).max(1) as f64;
@@ -155,10 +161,10 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
         width: format!("{:.2}", percent(ends) - percent(begins)),
     };
     let life = match stage {
-        Stage::Active => vec![part("signs", published.published, now), part("plan", now, ends.max(now))],
-        Stage::Upcoming => vec![part("plan", now, ends.max(now))],
-        Stage::Retiring => vec![part("tail", published.published, until.unwrap_or(now))],
-        Stage::Withdrawn => Vec::new(),
+        DisplayedKeyStage::Active => vec![part("signs", published.published, now), part("plan", now, ends.max(now))],
+        DisplayedKeyStage::Upcoming => vec![part("plan", now, ends.max(now))],
+        DisplayedKeyStage::Retiring => vec![part("tail", published.published, until.unwrap_or(now))],
+        DisplayedKeyStage::Withdrawn => Vec::new(),
     };
     SigningKeyRow {
         kid: published.kid.clone(),
@@ -173,56 +179,59 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
 }
 
 impl SigningKeyRow {
-    fn short(&self) -> &str {
+    fn short_kid(&self) -> &str {
         self.kid.get(..KID_PREFIX_CHARS).unwrap_or(&self.kid)
     }
 
     fn is_replaceable(&self) -> bool {
-        self.is_own && self.stage == Stage::Active && self.algorithm == JwsAlgorithm::Es256.name()
+        self.is_own && self.stage == DisplayedKeyStage::Active && self.algorithm == JwsAlgorithm::Es256.name()
     }
 
     /// The style and the label of the badge for the key's stage.
     fn badge<'a>(&self, frame: &'a Frame) -> (&'static str, SafeHtml<'a>) {
         let text = &frame.text.advanced;
         match self.stage {
-            Stage::Upcoming => ("off", text.upcoming()),
-            Stage::Active => ("ok", text.active()),
-            Stage::Retiring => ("warn", text.retiring()),
-            Stage::Withdrawn => ("bad", text.withdrawn()),
+            DisplayedKeyStage::Upcoming => ("off", text.upcoming()),
+            DisplayedKeyStage::Active => ("ok", text.active()),
+            DisplayedKeyStage::Retiring => ("warn", text.retiring()),
+            DisplayedKeyStage::Withdrawn => ("bad", text.withdrawn()),
         }
     }
 }
 
 fn snapshot(view: &View, scope: &str) -> Snapshot {
     let stored = view.get::<Scope>(scope);
-    Snapshot::default().about(scope, stored.is_some()).text("description", stored.map_or("", |it| &it.description))
+    Snapshot::default()
+        .with_subject(scope, stored.is_some())
+        .text("description", stored.map_or("", |it| &it.description))
 }
 
 /// Creates a scope, or edits an existing one.
 async fn submit_scope(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let scope = form.get("scope").unwrap_or_default().trim();
-    let (object, save) = (EditTarget::Plain(scopes()?, scope.to_owned()), |edit| save_scope(&console, edit));
+    let (object, save) =
+        (EditTarget::Plain(scope_collection()?, scope.to_owned()), |edit| save_scope(&console, edit));
     Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, scope)), save).await)
 }
 
-async fn save_scope(console: &Console, edit: Arc<Edit>) -> Result<Response, ApiError> {
+async fn save_scope(console: &Console, edit: Arc<SaveAttempt>) -> Result<Response, ApiError> {
     let field = |name: &str| edit.form.get(name).unwrap_or_default().trim().to_owned();
     let (scope, description) = (field("scope"), field("description"));
     let fields = json!({ "description": description });
-    let question = PutItem { kind: scopes()?, id: scope.clone(), fields };
+    let question = PutItem { kind: scope_collection()?, id: scope.clone(), fields };
     Ok(match console.save(&edit, question).await {
-        Ok((_, receipt)) => console.done(PAGE, "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_done(PAGE, "saved", &receipt),
         Err(error) => {
             let (problem, basis) = (error.message, edit.basis.clone());
-            reject_form(&AdvancedPage { scope, description, problem, basis, ..page(console, &edit.view, "") })
+            reject_form(&AdvancedPage { scope, description, problem, basis, ..build_page(console, &edit.view, "") })
         }
     })
 }
 
 /// The entry for scopes in the table of collections.
-fn scopes() -> Result<&'static CollectionInfo, ApiError> {
-    let found = CollectionInfo::plain().find(|(kind, _)| kind.collection == Scope::COLLECTION);
+fn scope_collection() -> Result<&'static CollectionInfo, ApiError> {
+    let found = CollectionInfo::crud_collections().find(|(kind, _)| kind.collection == Scope::COLLECTION);
     found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "the scope collection is not available"))
 }
 
@@ -243,14 +252,15 @@ async fn confirm_delete(console: Console, Path(id): Path<String>) -> Response {
 }
 
 async fn delete(console: Console, Path(id): Path<String>) -> Result<Response, ApiError> {
-    let (_, receipt) = console.change(RemoveItem { kind: scopes()?, id }, &Wait::default()).await?;
-    Ok(console.done(PAGE, "deleted", &receipt))
+    let (_, receipt) =
+        console.apply_change(RemoveItem { kind: scope_collection()?, id }, &WaitParams::default()).await?;
+    Ok(console.redirect_done(PAGE, "deleted", &receipt))
 }
 
 /// Gives this node a new signing key.
 async fn rotate_key(console: Console) -> Result<Response, ApiError> {
-    let (_, receipt) = console.change(RotateSigningKey, &Wait::default()).await?;
-    Ok(console.done(PAGE, "key-replaced", &receipt))
+    let (_, receipt) = console.apply_change(RotateSigningKey, &WaitParams::default()).await?;
+    Ok(console.redirect_done(PAGE, "key-replaced", &receipt))
 }
 
 async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response {
@@ -269,10 +279,10 @@ async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response
     })
 }
 
-async fn withdraw(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {
+async fn withdraw_key(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {
     // Wait for the peers, so that a thief of the key finds no node that still trusts it.
-    let (_, receipt) = console.change(WithdrawSigningKey { kid }, &Wait::default().or_brief()).await?;
-    Ok(console.done(PAGE, "key-withdrawn", &receipt))
+    let (_, receipt) = console.apply_change(WithdrawSigningKey { kid }, &WaitParams::default().or_brief()).await?;
+    Ok(console.redirect_done(PAGE, "key-withdrawn", &receipt))
 }
 
 fn not_found_page(console: &Console) -> Response {

@@ -13,25 +13,32 @@ use super::Console;
 use super::confirmation::ConfirmActionPage;
 use super::frame::{Frame, MenuItem};
 use crate::http::admin::token_creation;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::FormBaseline;
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::problem::problem_page;
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::{SafeHtml, Texts};
 
-const LIST: &str = "/ui/settings/tokens";
+const LIST_PATH: &str = "/ui/settings/tokens";
 const DEFAULT_DAYS: &str = "90";
 const DAY_S: u64 = 24 * 3600;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/settings/tokens", get(list, Need::VIEW))
-        .route("/ui/settings/tokens/new", get(new, Need::VIEW.fresh()).post(create, Need::CHANGE.fresh()))
-        .route("/ui/settings/tokens/{id}/revoke", get(confirm_revocation, Need::VIEW).post(revoke, Need::CHANGE))
+        .route("/ui/settings/tokens", get(list, Requirement::VIEW))
+        .route(
+            "/ui/settings/tokens/new",
+            get(new, Requirement::VIEW.with_fresh_sign_in()).post(create, Requirement::CHANGE.with_fresh_sign_in()),
+        )
+        .route(
+            "/ui/settings/tokens/{id}/revoke",
+            get(confirm_revocation, Requirement::VIEW).post(revoke, Requirement::CHANGE),
+        )
         .route(
             "/ui/settings/tokens/{id}/transfer",
-            get(choose_owner, Need::VIEW.fresh()).post(transfer, Need::CHANGE.fresh()),
+            get(choose_owner, Requirement::VIEW.with_fresh_sign_in())
+                .post(transfer, Requirement::CHANGE.with_fresh_sign_in()),
         )
 }
 
@@ -120,7 +127,7 @@ pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (SafeHtml<'_>, Sa
     }
 }
 
-fn row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) -> Option<TokenRow<'a>> {
+fn token_row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) -> Option<TokenRow<'a>> {
     let (texts, status) = (&*console.app.text, view.token_status(id, console.app.now())?);
     let text = &texts.api_tokens;
     let badge = match status {
@@ -137,7 +144,7 @@ fn row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let mut tokens: Vec<_> =
-        view.all::<ApiToken>("").filter_map(|(id, token)| row(&console, &view, id, token)).collect();
+        view.all::<ApiToken>("").filter_map(|(id, token)| token_row(&console, &view, id, token)).collect();
     tokens.sort_by_key(|row| (!row.is_active, row.token.name.to_lowercase()));
     render(&ListPage { frame: console.frame(MenuItem::Settings, &query.unwrap_or_default()), tokens })
 }
@@ -177,8 +184,8 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
         owner: None,
     };
     let created = match token_creation(&console.app, body, Actor::User(console.session.user.clone())) {
-        Ok(question) => console.change(question, &Wait::default()).await.map_err(|error| error.message),
-        Err(refusal) => Err(console.app.text.say(&refusal.to_string()).into_owned()),
+        Ok(question) => console.apply_change(question, &WaitParams::default()).await.map_err(|error| error.message),
+        Err(refusal) => Err(console.app.text.localize_text(&refusal.to_string()).into_owned()),
     };
     Ok(match created {
         Ok((created, _)) => {
@@ -189,15 +196,15 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
     })
 }
 
-fn find(console: &Console, id: &str) -> Result<ApiToken, Response> {
+fn find_token(console: &Console, id: &str) -> Result<ApiToken, Response> {
     console.view().get::<ApiToken>(id).cloned().ok_or_else(|| {
         let (app, text) = (&console.app, &console.app.text.problem);
-        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST)))
+        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST_PATH)))
     })
 }
 
 fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
-    let (token, text, site) = (find(console, id)?, &console.app.text.api_tokens, console.app.site());
+    let (token, text, site) = (find_token(console, id)?, &console.app.text.api_tokens, console.app.site());
     Ok(ConfirmActionPage {
         warning: None,
         basis: FormBaseline::default(),
@@ -207,8 +214,8 @@ fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Resul
         last: console.app.text.person_questions.final_end(),
         button: text.revoke(),
         is_final: true,
-        address: site.at(&format!("{LIST}/{id}/revoke")),
-        back: site.at(LIST),
+        address: site.at(&format!("{LIST_PATH}/{id}/revoke")),
+        back: site.at(LIST_PATH),
         problem,
     })
 }
@@ -218,14 +225,14 @@ async fn confirm_revocation(console: Console, PathParams(id): PathParams) -> Res
 }
 
 async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
-    Ok(match console.change(RevokeApiToken { id: id.clone() }, &Wait::default()).await {
-        Ok(((), receipt)) => console.done(LIST, "token-revoked", &receipt),
+    Ok(match console.apply_change(RevokeApiToken { id: id.clone() }, &WaitParams::default()).await {
+        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "token-revoked", &receipt),
         Err(error) => reject_form(&revocation_page(&console, &id, error.message)?),
     })
 }
 
 fn transfer_page<'a>(console: &Console, id: &'a str) -> Result<TransferPage<'a>, Response> {
-    let (frame, token) = (console.frame(MenuItem::Settings, ""), find(console, id)?);
+    let (frame, token) = (console.frame(MenuItem::Settings, ""), find_token(console, id)?);
     Ok(TransferPage { frame, id, token, owner: "", problem: String::new() })
 }
 
@@ -238,8 +245,8 @@ async fn transfer(console: Console, PathParams(id): PathParams, request: Request
     let typed = form.get("owner").unwrap_or_default().trim();
     let owner = console.view().find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
     let question = TransferApiToken { id: id.clone(), owner, by: Actor::User(console.session.user.clone()) };
-    Ok(match console.change(question, &Wait::default()).await {
-        Ok(((), receipt)) => console.done(LIST, "saved", &receipt),
+    Ok(match console.apply_change(question, &WaitParams::default()).await {
+        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "saved", &receipt),
         Err(error) => {
             let problem = error.problem_of(&["owner"]).unwrap_or(&error.message).to_owned();
             reject_form(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
@@ -251,5 +258,5 @@ async fn transfer(console: Console, PathParams(id): PathParams, request: Request
 pub(super) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
     let names: Vec<&str> = view.tokens_of(user, console.app.now()).map(|(_, token)| token.name.as_str()).collect();
     let text = &console.app.text.api_tokens;
-    (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().at(LIST)))
+    (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().at(LIST_PATH)))
 }

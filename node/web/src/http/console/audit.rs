@@ -15,21 +15,21 @@ use super::audit_format::{AuditFormatter, AuditRow};
 use super::frame::{Frame, MenuItem};
 use super::users::why::find_app;
 use super::users::{UserMatch, match_user};
-use super::{Console, browser_zone, parameter};
+use super::{Console, browser_zone, query_param};
 use crate::http::account::format_date;
 use crate::http::admin::audit_log::MAX_LINES;
 use crate::http::admin::cluster_audit::{self, AuditRequest, MergedAuditLog};
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
 
 /// The number of lines on a page, unless the query string asks for more.
 const DEFAULT_PAGE_SIZE: usize = 100;
-/// The most lines on a page. More would not fit into one node's answer.
+/// The maximum number of entries on a page. More would not fit into one node's response.
 const MAX_PAGE_SIZE: usize = 200;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/audit", get(list, Need::VIEW))
+    Routes::new().route("/ui/audit", get(list, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -38,7 +38,7 @@ struct AuditPage {
     frame: Frame,
     /// The search filter, as it was typed.
     sought: AuditFilter,
-    days: Vec<Day>,
+    days: Vec<AuditDay>,
     /// A sentence for each gap in the results.
     gaps: Vec<String>,
     /// The query of the next page, if there may be one.
@@ -50,16 +50,16 @@ struct AuditPage {
 
 impl AuditPage {
     fn clock(&self, line: &AuditRow) -> String {
-        time_of_day(self.zone.local(line.at))
+        time_of_day(self.zone.to_local(line.at))
     }
 
     /// The UTC offset of a line whose local time is ambiguous without it.
     fn offset(&self, line: &AuditRow) -> Option<String> {
-        self.zone.is_repeated(line.at).then(|| self.zone.offset_name(line.at))
+        self.zone.is_ambiguous_time(line.at).then(|| self.zone.offset_name(line.at))
     }
 }
 
-struct Day {
+struct AuditDay {
     /// Such as `2026-12-17`.
     date: String,
     title: SafeHtml<'static>,
@@ -128,9 +128,9 @@ impl AuditCursor {
 }
 
 impl AuditFilter {
-    /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::problem).
+    /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::date_error).
     pub(super) fn read(query: &str, zone: &Zone) -> AuditFilter {
-        let word = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
+        let word = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
         let limit = word("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
         let before = AuditCursor::parse(&word("before"));
         let since = DateField::parse(word("since"), zone, invalid_start);
@@ -152,7 +152,7 @@ impl AuditFilter {
     }
 
     /// The first problem with the filter's dates, in English.
-    pub(super) fn problem(&self) -> Option<&str> {
+    pub(super) fn date_error(&self) -> Option<&str> {
         self.since.problem.as_deref().or(self.until.problem.as_deref())
     }
 
@@ -177,7 +177,7 @@ impl AuditFilter {
             UserMatch::One(user) => user,
             UserMatch::Ambiguous(_) | UserMatch::NotFound => typed.to_owned(),
         };
-        // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
+        // The audit log identifies apps by ID and users by login name. A group may have the same name as an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
         let subject = app.unwrap_or_else(|| user(view.group_key(&self.subject)));
         // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
@@ -260,7 +260,7 @@ impl AuditFilter {
 /// Explains a gap in the reader's language and time zone.
 pub(super) fn describe_gap(text: &Texts, zone: &Zone, gap: &AuditGap) -> String {
     let [since, until] = [gap.since_ms, gap.until_ms].map(|at_ms| {
-        let local = zone.local(Wall(at_ms.unwrap_or_default().unsigned_abs()));
+        let local = zone.to_local(Wall(at_ms.unwrap_or_default().unsigned_abs()));
         format!("{} {}", iso_date(local), time_of_day(local))
     });
     let (text, node) = (&text.trail, gap.name.as_deref().unwrap_or_default());
@@ -294,27 +294,27 @@ fn invalid_end(date: &str, error: DateError) -> String {
 
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
-    let sought = AuditFilter::read(&query.unwrap_or_default(), &zone);
-    let (status, merged) = match sought.problem() {
+    let filter = AuditFilter::read(&query.unwrap_or_default(), &zone);
+    let (status, merged) = match filter.date_error() {
         Some(_) => (StatusCode::BAD_REQUEST, None),
-        None => (StatusCode::OK, sought.find(&console).await),
+        None => (StatusCode::OK, filter.find(&console).await),
     };
     let MergedAuditLog { lines: mut entries, gaps, searched_since_ms, .. } = merged.unwrap_or_default();
-    let older = sought.paginate(&mut entries, searched_since_ms).map(|cursor| sought.page(Some(cursor)));
+    let older = filter.paginate(&mut entries, searched_since_ms).map(|cursor| filter.page(Some(cursor)));
     let frame = console.frame(MenuItem::Audit, "");
     let formatter = AuditFormatter { view: &view, text: &app.text, root: &frame.root };
-    let mut days: Vec<Day> = Vec::new();
-    for line in entries.iter().map(|line| formatter.format_for_search(line, &sought.subject)) {
-        let local = zone.local(line.at);
+    let mut days: Vec<AuditDay> = Vec::new();
+    for line in entries.iter().map(|line| formatter.format_for_search(line, &filter.subject)) {
+        let local = zone.to_local(line.at);
         let date = iso_date(local);
         match days.last_mut() {
             Some(day) if day.date == date => day.lines.push(line),
             Some(_) | None => {
-                days.push(Day { date, title: format_date(&app.text, local).into_owned(), lines: vec![line] })
+                days.push(AuditDay { date, title: format_date(&app.text, local).into_owned(), lines: vec![line] })
             }
         }
     }
     let gaps = gaps.iter().map(|gap| describe_gap(&app.text, &zone, gap)).collect();
-    let today = iso_date(zone.local(app.now()));
-    (status, render(&AuditPage { frame, sought, days, gaps, older, zone, today })).into_response()
+    let today = iso_date(zone.to_local(app.now()));
+    (status, render(&AuditPage { frame, sought: filter, days, gaps, older, zone, today })).into_response()
 }

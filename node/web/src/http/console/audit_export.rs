@@ -1,4 +1,4 @@
-//! The audit log as a file: all lines that the page would show, with the same filter, page after page while it is downloaded.
+//! Exports the audit log as a streamed download, with the same filter as the audit page.
 
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
@@ -12,9 +12,9 @@ use symbolon_server_base::formats::date::{Zone, iso_date, time_of_day};
 use super::audit::{AuditCursor, AuditFilter, describe_gap};
 use super::audit_format::AuditFormatter;
 use super::chunked_body::ChunkSource;
-use super::{Console, browser_zone, parameter};
+use super::{Console, browser_zone, query_param};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
 pub(super) const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -27,7 +27,7 @@ const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
 const COMMA_LANGUAGES: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/audit/export", get(export, Need::VIEW))
+    Routes::new().route("/ui/audit/export", get(export, Requirement::VIEW))
 }
 
 /// How lines are written.
@@ -53,7 +53,7 @@ struct Export {
 
 async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let (query, zone) = (query.unwrap_or_default(), browser_zone(&headers));
-    let format = match parameter(&query, "format").as_deref() {
+    let format = match query_param(&query, "format").as_deref() {
         Some("jsonl") => Format::JsonLines,
         Some(_) | None => Format::Csv,
     };
@@ -61,9 +61,9 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::Csv => ("text/csv; charset=utf-8", "csv"),
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
-    let name = format!("attachment; filename=\"audit-{}.{ending}\"", iso_date(zone.local(console.app.now())));
+    let name = format!("attachment; filename=\"audit-{}.{ending}\"", iso_date(zone.to_local(console.app.now())));
     let filter = AuditFilter::read(&query, &zone);
-    if let Some(problem) = filter.problem() {
+    if let Some(problem) = filter.date_error() {
         return ApiError::new(400, "invalid", problem.to_owned()).into_response();
     }
     let filter = Some(filter.pages_from(None));
@@ -76,7 +76,7 @@ impl ChunkSource for Export {
     /// Writes the lines of the next page.
     async fn next(mut self) -> Option<(Bytes, Export)> {
         let filter = self.filter.take()?;
-        let mut text = if self.has_begun { String::new() } else { self.head() };
+        let mut text = if self.has_begun { String::new() } else { self.format_header() };
         self.has_begun = true;
         let (mut lines, mut searched_since_ms) = (Vec::new(), None);
         if let Some(merged) = filter.find(&self.console).await {
@@ -84,7 +84,7 @@ impl ChunkSource for Export {
             AuditGap::merge(&mut self.gaps, merged.gaps);
         }
         let older = filter.paginate(&mut lines, searched_since_ms);
-        lines.iter().for_each(|line| text += &self.row(line));
+        lines.iter().for_each(|line| text += &self.format_entry(line));
         match older {
             Some(cursor) => {
                 // If lines with one timestamp fill a whole page, the remaining lines with that timestamp are skipped.
@@ -92,32 +92,34 @@ impl ChunkSource for Export {
                 let before = if is_stuck { AuditCursor { at_ms: cursor.at_ms - 1, seen: 0 } } else { cursor };
                 self.filter = Some(filter.pages_from(Some(before)));
             }
-            None => text += &self.end(),
+            None => text += &self.format_footer(),
         }
         Some((text.into(), self))
     }
 }
 
 impl Export {
-    fn head(&self) -> String {
+    fn format_header(&self) -> String {
         let text = &self.console.app.text.trail;
         let time = format!("{} ({})", text.time().plain(), self.zone.name());
         let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.plain());
         let fields =
             ["actor", "action", "subject", "time_utc", "address", "changes", "users", "entry_id"].map(str::to_owned);
         match self.format {
-            Format::Csv => BYTE_ORDER_MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
+            Format::Csv => {
+                BYTE_ORDER_MARK.to_owned() + &self.format_cells([time].into_iter().chain(names).chain(fields))
+            }
             Format::JsonLines => String::new(),
         }
     }
 
-    fn row(&self, line: &Value) -> String {
+    fn format_entry(&self, line: &Value) -> String {
         if self.format == Format::JsonLines {
             return format!("{line}\n");
         }
         let (view, app) = (self.console.view(), &self.console.app);
         let row = AuditFormatter { view: &view, text: &app.text, root: "" }.format_in_full(line);
-        let local = self.zone.local(row.at);
+        let local = self.zone.to_local(row.at);
         let time = format!("{} {}", iso_date(local), time_of_day(local));
         // Local times are ambiguous in the hour that repeats when daylight saving time ends.
         let utc = format!("{}T{}Z", iso_date(row.at), time_of_day(row.at));
@@ -128,14 +130,14 @@ impl Export {
             Vec::from_iter(line["users"].as_array().into_iter().flatten().filter_map(Value::as_str)).join(", ");
         let (raw, more) =
             (["actor", "action", "subject"].map(field), [utc, field("address"), changes, users, field("entry_id")]);
-        self.cells([time, row.who, row.what.plain(), why, row.place].into_iter().chain(raw).chain(more))
+        self.format_cells([time, row.who, row.what.plain(), why, row.place].into_iter().chain(raw).chain(more))
     }
 
     /// The closing note that lines are missing from the export, if any are.
-    fn end(&self) -> String {
+    fn format_footer(&self) -> String {
         let silent = self.gaps.iter().filter(|gap| gap.kind == GapKind::Unreachable);
         let names: Vec<_> = silent.map(|gap| &gap.name).collect();
-        let row = |gap| self.cells([describe_gap(&self.console.app.text, &self.zone, gap)]);
+        let row = |gap| self.format_cells([describe_gap(&self.console.app.text, &self.zone, gap)]);
         match self.format {
             _ if self.gaps.is_empty() => String::new(),
             Format::Csv => self.gaps.iter().map(row).collect(),
@@ -143,21 +145,21 @@ impl Export {
         }
     }
 
-    fn cells(&self, texts: impl IntoIterator<Item = String>) -> String {
+    fn format_cells(&self, texts: impl IntoIterator<Item = String>) -> String {
         csv_row(&self.console.app.text.language, texts)
     }
 }
 
 /// One row, with the delimiter that spreadsheets in this language expect.
 pub(super) fn csv_row(language: &str, texts: impl IntoIterator<Item = String>) -> String {
-    let cells: Vec<String> = texts.into_iter().map(|text| cell(&text)).collect();
+    let cells: Vec<String> = texts.into_iter().map(|text| escape_csv_cell(&text)).collect();
     let has_comma = COMMA_LANGUAGES.iter().any(|known| language.split('-').next() == Some(known));
     cells.join(if has_comma { "," } else { ";" }) + "\r\n"
 }
 
 /// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula, even if the spreadsheet expects
 /// another separator: it then ignores the quotes, and starts a new cell inside the text.
-fn cell(text: &str) -> String {
+fn escape_csv_cell(text: &str) -> String {
     let (mut escaped, mut may_start_cell) = (String::new(), true);
     for char in text.chars() {
         if may_start_cell && FORMULA_PREFIXES.contains(&char) {
@@ -181,7 +183,7 @@ mod tests {
             ("x\n+1", "\"x\n'+1\""),
             ("a-b=c@d;e", r#""a-b=c@d;e""#),
         ] {
-            assert_eq!(super::cell(text), expected);
+            assert_eq!(super::escape_csv_cell(text), expected);
         }
     }
 }

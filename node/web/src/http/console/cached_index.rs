@@ -24,8 +24,8 @@ pub(in crate::http) trait Index: Sized + Send + 'static {
     /// Whether the index accumulates stale entries, so that it must be rebuilt now and then.
     const NEEDS_REBUILDS: bool = false;
 
-    fn of(view: &View, now: Wall) -> Self;
-    fn keep_up(&mut self, view: &View, now: Wall);
+    fn build(view: &View, now: Wall) -> Self;
+    fn catch_up(&mut self, view: &View, now: Wall);
     /// The field of `App` that caches this index.
     fn cache(app: &App) -> &CachedIndex<Self>;
 }
@@ -48,27 +48,27 @@ impl<T> Default for CachedIndex<T> {
 
 impl<T: Index> CachedIndex<T> {
     /// Queries the index, updated to this view. `None` if the index is not built yet; it will be soon.
-    pub(super) fn with<R>(&self, app: &Arc<App>, view: &View, query: impl FnOnce(&mut T) -> R) -> Option<R> {
-        self.begin(app);
+    pub(super) fn with_index<R>(&self, app: &Arc<App>, view: &View, query: impl FnOnce(&mut T) -> R) -> Option<R> {
+        self.keep_alive(app);
         let mut index = self.lock();
         let index = index.as_mut()?;
-        index.keep_up(view, app.now());
+        index.catch_up(view, app.now());
         Some(query(index))
     }
 
     /// Waits a moment for an index that is being made. A small cluster has it at once.
     pub(super) async fn wait_for_build(&self, app: &Arc<App>) {
         let built = self.built.notified();
-        self.begin(app);
+        self.keep_alive(app);
         if self.lock().is_none() {
             let _ = tokio::time::timeout(BUILD_WAIT, built).await;
         }
     }
 
-    fn begin(&self, app: &Arc<App>) {
+    fn keep_alive(&self, app: &Arc<App>) {
         self.last_used.store(app.clock.now().tick.0, Ordering::Relaxed);
         if !self.is_maintained.swap(true, Ordering::Relaxed) {
-            tokio::spawn(maintain::<T>(Arc::downgrade(app)));
+            tokio::spawn(maintain_index::<T>(Arc::downgrade(app)));
         }
     }
 
@@ -78,7 +78,7 @@ impl<T: Index> CachedIndex<T> {
 }
 
 /// Builds an index, and keeps it until it has been unused for a long time or the node stops.
-async fn maintain<T: Index>(app: Weak<App>) {
+async fn maintain_index<T: Index>(app: Weak<App>) {
     let mut due = build::<T>(&app).await;
     loop {
         tokio::time::sleep(UPDATE_INTERVAL).await;
@@ -92,7 +92,7 @@ async fn maintain<T: Index>(app: Weak<App>) {
                 cache.is_maintained.store(false, Ordering::Relaxed);
                 return;
             };
-            index.keep_up(&app.handle.view(), now.wall);
+            index.catch_up(&app.handle.view(), now.wall);
             now.tick.0
         };
         if T::NEEDS_REBUILDS && now >= due {
@@ -105,7 +105,7 @@ async fn maintain<T: Index>(app: Weak<App>) {
 async fn build<T: Index>(app: &Weak<App>) -> u64 {
     let parts = |app: Arc<App>| (app.handle.view().clone(), app.clock.now(), app.blocking_pool.clone());
     let Some((view, now, pool)) = app.upgrade().map(parts) else { return 0 };
-    let built = pool.compute(move || T::of(&view, now.wall)).await;
+    let built = pool.compute(move || T::build(&view, now.wall)).await;
     let Some(app) = app.upgrade() else { return 0 };
     let cache = T::cache(&app);
     *cache.lock() = built;

@@ -8,7 +8,7 @@ use symbolon_server_base::config::claim;
 
 use super::Console;
 use crate::http::ApiError;
-use crate::http::edit_form::{Edit, FormBaseline, Snapshot};
+use crate::http::edit_form::{FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::FormFields;
 
 /// The claims on a page, and the fields for a new one.
@@ -37,33 +37,33 @@ pub(super) struct ClaimRow {
 }
 
 impl ClaimList {
-    pub(super) fn of<'a>(owner: &Snapshot, all: impl Iterator<Item = CustomClaims<'a>>) -> ClaimList {
+    pub(super) fn from_claims<'a>(owner: &Snapshot, all: impl Iterator<Item = CustomClaims<'a>>) -> ClaimList {
         let lines = all.flat_map(|own| {
             own.values.keys().map(move |name| {
                 let value = claim::to_input(&own.json_value(name).unwrap_or_default());
                 let (basis, group) =
-                    (snapshot(owner, (name, false), Some(&value)).basis(), own.group.map(str::to_owned));
+                    (snapshot(owner, (name, false), Some(&value)).baseline(), own.group.map(str::to_owned));
                 ClaimRow { name: name.clone(), value, group, basis, ..ClaimRow::default() }
             })
         });
-        let new = ClaimRow { basis: snapshot(owner, ("", false), None).basis(), ..ClaimRow::default() };
+        let new = ClaimRow { basis: snapshot(owner, ("", false), None).baseline(), ..ClaimRow::default() };
         ClaimList { lines: lines.collect(), new, is_service: false, owner: owner.clone() }
     }
 
     pub(super) fn of_user(view: &View, name: &str) -> ClaimList {
         let attributes = view.user(name).and_then(|user| user.profile.attributes.as_ref());
-        ClaimList::of(&Snapshot::of_user(view, name), view.own_claims(name)).with_attributes(attributes)
+        ClaimList::from_claims(&Snapshot::of_user(view, name), view.own_claims(name)).with_attributes(attributes)
     }
 
-    pub(super) fn of_service(app: &Client) -> ClaimList {
-        let list = ClaimList::of(&Snapshot::of_app(app), std::iter::empty());
+    pub(super) fn for_service(app: &Client) -> ClaimList {
+        let list = ClaimList::from_claims(&Snapshot::for_app(app), std::iter::empty());
         ClaimList { is_service: true, ..list.with_attributes(app.service_attributes.as_ref()) }
     }
 
     pub(super) fn with_attributes(mut self, attributes: Option<&Claims>) -> ClaimList {
         for (name, values) in attributes.into_iter().flatten() {
             let value = claim::to_input(&if let [one] = &values[..] { json!(one) } else { json!(values) });
-            let basis = snapshot(&self.owner, (name, true), Some(&value)).basis();
+            let basis = snapshot(&self.owner, (name, true), Some(&value)).baseline();
             self.lines.push(ClaimRow { name: name.clone(), value, is_attribute: true, basis, ..ClaimRow::default() });
         }
         self
@@ -71,16 +71,16 @@ impl ClaimList {
 
     /// The stored value of the claim that this form changes.
     pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
-        let (name, _) = submitted(form);
+        let (name, _) = submitted_claim(form);
         let own = self.lines.iter().find(|line| line.is_edited_by(form));
         snapshot(&self.owner, (name, is_attribute(form)), own.map(|line| line.value.as_str()))
     }
 
     /// The list after a refused change: the input is kept, with the error beside it.
-    pub(super) fn refused(mut self, edit: &Edit, error: &ApiError) -> ClaimList {
+    pub(super) fn with_error(mut self, edit: &SaveAttempt, error: &ApiError) -> ClaimList {
         let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
         let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
-        let (name, value) = submitted(&edit.form);
+        let (name, value) = submitted_claim(&edit.form);
         let own = self.lines.iter_mut().find(|line| line.is_edited_by(&edit.form));
         let line = own.unwrap_or(&mut self.new);
         *line = ClaimRow {
@@ -97,7 +97,7 @@ impl ClaimList {
 
 impl ClaimRow {
     fn is_edited_by(&self, form: &FormFields) -> bool {
-        self.name == submitted(form).0 && self.group.is_none() && self.is_attribute == is_attribute(form)
+        self.name == submitted_claim(form).0 && self.group.is_none() && self.is_attribute == is_attribute(form)
     }
 }
 
@@ -108,16 +108,16 @@ fn is_attribute(form: &FormFields) -> bool {
 fn snapshot(owner: &Snapshot, (name, is_attribute): (&str, bool), value: Option<&str>) -> Snapshot {
     // No claim's name contains a control character.
     let subject = if is_attribute { format!("attribute\n{name}") } else { name.to_owned() };
-    owner.clone().about(&subject, value.is_some()).text("value", value.unwrap_or_default())
+    owner.clone().with_subject(&subject, value.is_some()).text("value", value.unwrap_or_default())
 }
 
-fn submitted(form: &FormFields) -> (&str, &str) {
+fn submitted_claim(form: &FormFields) -> (&str, &str) {
     (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
 }
 
 /// The field of a person or a group that the form changes.
-pub(super) fn change(form: &FormFields) -> Value {
-    let (name, value) = submitted(form);
+pub(super) fn claim_change(form: &FormFields) -> Value {
+    let (name, value) = submitted_claim(form);
     match is_attribute(form) {
         true => json!({ "attributes": attribute_change(form) }),
         false => json!({ "claims": { name: claim::read(value) } }),
@@ -126,11 +126,15 @@ pub(super) fn change(form: &FormFields) -> Value {
 
 /// The merge patch for a map of attributes.
 pub(super) fn attribute_change(form: &FormFields) -> Value {
-    let (name, value) = submitted(form);
+    let (name, value) = submitted_claim(form);
     json!({ name: claim::read_list(value) })
 }
 
 /// Requires a recent sign-in if an app identifies users by the value that the form changes.
-pub(super) fn check_freshness(console: &Console, edit: &Edit) -> Result<(), Response> {
-    if edit.view.is_identity_attribute(submitted(&edit.form).0) { console.require_recent_sign_in() } else { Ok(()) }
+pub(super) fn check_freshness(console: &Console, edit: &SaveAttempt) -> Result<(), Response> {
+    if edit.view.is_identity_attribute(submitted_claim(&edit.form).0) {
+        console.require_recent_sign_in()
+    } else {
+        Ok(())
+    }
 }

@@ -8,14 +8,14 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::Value;
 use symbolon_core::admin::ResolveConflict;
-use symbolon_core::state::{Client, CollectionValue, Conflict, View};
+use symbolon_core::state::{Client, CollectionValue, EditConflict, View};
 use symbolon_core::time::Wall;
 
 use super::Console;
 use super::frame::{Frame, MenuItem};
 use crate::http::admin::node_name::name_or_id;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::middleware::read::{self, Wait};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::middleware::read::{self, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 
 const PATH: &str = "/ui/conflicts";
@@ -24,7 +24,7 @@ const MAX_SHOWN: usize = 20;
 
 pub(super) fn routes() -> Routes {
     // Resolving requires a recent sign-in, because a version can have other keys, addresses or policies.
-    Routes::new().route(PATH, get(show, Need::VIEW).post(resolve, Need::CHANGE.fresh()))
+    Routes::new().route(PATH, get(show, Requirement::VIEW).post(resolve, Requirement::CHANGE.with_fresh_sign_in()))
 }
 
 #[derive(Template)]
@@ -53,23 +53,24 @@ struct Choice {
     values: Vec<(String, Vec<String>)>,
 }
 
-fn lines(value: &Value) -> Vec<String> {
+fn value_lines(value: &Value) -> Vec<String> {
     match value {
         Value::Null => Vec::new(),
         // An empty list can mean the opposite of an absent one.
-        Value::Array(items) if !items.is_empty() => items.iter().flat_map(lines).collect(),
+        Value::Array(items) if !items.is_empty() => items.iter().flat_map(value_lines).collect(),
         Value::String(text) => vec![text.clone()],
         other => vec![other.to_string()],
     }
 }
 
-fn section(view: &View, conflict: &Conflict<'_>) -> ConflictSection {
+fn conflict_section(view: &View, conflict: &EditConflict<'_>) -> ConflictSection {
     let versions = conflict.versions().into_iter().enumerate();
     let versions = versions.map(|(index, it)| (Some((index, name_or_id(view, it.node), it.written)), it.result));
     let all = Vec::from_iter(conflict.merged().map(|merged| (None, merged)).into_iter().chain(versions));
     let mut fields = BTreeSet::from_iter(all.iter().filter_map(|(_, it)| it.as_object()).flat_map(|it| it.keys()));
     fields.retain(|field| all.iter().any(|(_, it)| it[*field] != all[0].1[*field]));
-    let values = |result: &Value| fields.iter().map(|field| ((*field).clone(), lines(&result[*field]))).collect();
+    let values =
+        |result: &Value| fields.iter().map(|field| ((*field).clone(), value_lines(&result[*field]))).collect();
     let app = view.get::<Client>(&conflict.cell.id).filter(|_| conflict.cell.collection == Client::COLLECTION);
     ConflictSection {
         id: conflict.id(),
@@ -85,11 +86,11 @@ fn section(view: &View, conflict: &Conflict<'_>) -> ConflictSection {
     }
 }
 
-fn page(console: &Console, query: &str, problem: String) -> ConflictsPage {
+fn build_page(console: &Console, query: &str, problem: String) -> ConflictsPage {
     let view = console.view();
     let mut all = Vec::from_iter(view.conflicts());
     all.sort_by_key(|conflict| (!conflict.is_suspended, !conflict.is_merged));
-    let conflicts = all.iter().take(MAX_SHOWN).map(|conflict| section(&view, conflict)).collect();
+    let conflicts = all.iter().take(MAX_SHOWN).map(|conflict| conflict_section(&view, conflict)).collect();
     ConflictsPage {
         frame: console.frame(MenuItem::Overview, query),
         conflicts,
@@ -99,15 +100,20 @@ fn page(console: &Console, query: &str, problem: String) -> ConflictsPage {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
-    render(&page(&console, &query.unwrap_or_default(), String::new()))
+    render(&build_page(&console, &query.unwrap_or_default(), String::new()))
 }
 
 async fn resolve(console: Console, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [object, id, version] = ["object", "id", "version"].map(|name| form.get(name).unwrap_or_default().to_owned());
     let version = (version != "merged").then(|| version.parse().unwrap_or(usize::MAX));
-    Ok(match console.change(ResolveConflict { object, id, version }, &Wait::from_form(form.get("wait"))).await {
-        Ok(((), receipt)) => console.done(PATH, "saved", &receipt),
-        Err(error) => reject_form(&page(&console, "", error.message)),
-    })
+    Ok(
+        match console
+            .apply_change(ResolveConflict { object, id, version }, &WaitParams::from_form(form.get("wait")))
+            .await
+        {
+            Ok(((), receipt)) => console.redirect_done(PATH, "saved", &receipt),
+            Err(error) => reject_form(&build_page(&console, "", error.message)),
+        },
+    )
 }

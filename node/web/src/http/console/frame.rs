@@ -11,9 +11,9 @@ use symbolon_core::state::{ObjectKind, View};
 use symbolon_core::time::Wall;
 
 use super::replication_status::ReplicationStatus;
-use super::{ConsoleUser, parameter};
+use super::{ConsoleUser, query_param};
 use crate::http::account::{date_element, time_element};
-use crate::http::admin::node_name::name_of;
+use crate::http::admin::node_name::unique_node_name;
 use crate::http::pages::Site;
 use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::quote::{QuoteContext, Syntax};
@@ -139,13 +139,13 @@ impl Deref for Frame {
 impl Frame {
     pub(super) fn new(reader: &ConsoleUser, here: MenuItem, query: &str) -> Frame {
         let view = reader.view();
-        let what = parameter(query, "done").and_then(|what| confirmation(&reader.app.text, &what));
-        let lacks = parameter(query, "lacks").unwrap_or_default();
+        let what = query_param(query, "done").and_then(|what| confirmation(&reader.app.text, &what));
+        let lacks = query_param(query, "lacks").unwrap_or_default();
         let held = (!view.pinned.is_empty()).then(|| ReplicationStatus::read(&view, &lacks));
-        let is_unreplicated_revocation = held.is_some() && parameter(query, "unreplicated").is_some();
-        let node = name_of(&view, view.identity.node).unwrap_or_default();
+        let is_unreplicated_revocation = held.is_some() && query_param(query, "unreplicated").is_some();
+        let node = unique_node_name(&view, view.identity.node).unwrap_or_default();
         let pulse = match reader.is_admin() {
-            true => reader.app.monitor.rendered(&reader.app, &reader.app.text).part("pulse").to_owned(),
+            true => reader.app.monitor.render_latest(&reader.app, &reader.app.text).fragment_html("pulse").to_owned(),
             false => String::new(),
         };
         Frame {
@@ -176,15 +176,15 @@ impl Frame {
 
     /// The note for the page of an object. It is empty unless a configuration manages the object.
     pub(in crate::http) fn managed_note(&self, kind: &str, key: impl Display) -> String {
-        self.managed(kind, key.to_string(), false)
+        self.render_managed_notice(kind, key.to_string(), false)
     }
 
     /// Like [`Frame::managed_note`], for a row of a list.
     pub(in crate::http) fn managed_badge(&self, kind: &str, key: impl Display) -> String {
-        self.managed(kind, key.to_string(), true)
+        self.render_managed_notice(kind, key.to_string(), true)
     }
 
-    fn managed(&self, kind: &str, key: String, is_badge: bool) -> String {
+    fn render_managed_notice(&self, kind: &str, key: String, is_badge: bool) -> String {
         let kind = ObjectKind::parse(kind).expect("templates name a kind of object");
         ManagedNotice { frame: self, kind, configurations: managed_by(&self.view, kind, &key), key, is_badge }
             .to_string()

@@ -13,12 +13,12 @@ use super::apps::{GroupAppRow, GroupApps};
 use super::claims::{self, ClaimList};
 use super::confirmation::ConfirmActionPage;
 use super::frame::{Frame, MenuItem};
-use super::users::{UserMatch, confirmation_url, display_name, match_user, page_of, url_encode};
-use super::{Console, parameter};
+use super::users::{UserMatch, confirmation_url, display_name, match_user, url_encode, user_page_path};
+use super::{Console, query_param};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render, see_other};
 
 /// The number of members per page.
@@ -26,10 +26,10 @@ const PAGE_SIZE: usize = 50;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/groups/{name}", get(show, Need::VIEW).post(edit_description, Need::CHANGE))
-        .route("/ui/groups/{name}/people", get(show, Need::VIEW).post(change_members, Need::CHANGE))
-        .route("/ui/groups/{name}/claims", get(show, Need::VIEW).post(change_claim, Need::CHANGE))
-        .route("/ui/groups/{name}/delete", get(confirm_delete, Need::VIEW).post(delete, Need::CHANGE))
+        .route("/ui/groups/{name}", get(show, Requirement::VIEW).post(edit_description, Requirement::CHANGE))
+        .route("/ui/groups/{name}/people", get(show, Requirement::VIEW).post(change_members, Requirement::CHANGE))
+        .route("/ui/groups/{name}/claims", get(show, Requirement::VIEW).post(change_claim, Requirement::CHANGE))
+        .route("/ui/groups/{name}/delete", get(confirm_delete, Requirement::VIEW).post(delete, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -62,7 +62,7 @@ struct GroupPage<'a> {
 
 impl GroupPage<'_> {
     /// The URL of the page that sets who may use an app.
-    fn access_of(&self, app: &GroupAppRow<'_>) -> String {
+    fn access_url(&self, app: &GroupAppRow<'_>) -> String {
         self.frame.at(&format!("{}/access", app.page))
     }
 }
@@ -77,15 +77,20 @@ struct GroupMemberRow<'a> {
 impl<'a> GroupMemberRow<'a> {
     fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
         let is_disabled = view.user(login_name).is_some_and(|user| user.is_disabled);
-        GroupMemberRow { page: page_of(login_name), name: display_name(view, login_name), login_name, is_disabled }
+        GroupMemberRow {
+            page: user_page_path(login_name),
+            name: display_name(view, login_name),
+            login_name,
+            is_disabled,
+        }
     }
 }
 
-fn page_of_group(name: &str) -> String {
+fn group_path(name: &str) -> String {
     format!("/ui/groups/{}", url_encode(name))
 }
 
-fn no_group(name: &str) -> Response {
+fn group_not_found(name: &str) -> Response {
     ApiError::new(404, "not_found", format!("group {name:?} does not exist")).into_response()
 }
 
@@ -95,28 +100,28 @@ async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
     let view = console.view();
-    Ok(render(&page(&console, &view, view.group_key(&name), &query.unwrap_or_default())?))
+    Ok(render(&build_page(&console, &view, view.group_key(&name), &query.unwrap_or_default())?))
 }
 
-fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
-    let group = view.get::<Group>(name).ok_or_else(|| no_group(name))?;
-    let (frame, after) = (console.frame(MenuItem::Groups, query), parameter(query, "after").unwrap_or_default());
-    let base = frame.at(&page_of_group(name));
-    let mut people: Vec<&str> =
+fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
+    let group = view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
+    let (frame, after) = (console.frame(MenuItem::Groups, query), query_param(query, "after").unwrap_or_default());
+    let base = frame.at(&group_path(name));
+    let mut users: Vec<&str> =
         console.app.user_index.members(&console.app, view, name, &after).take(PAGE_SIZE + 1).collect();
-    let has_more = people.len() > PAGE_SIZE;
-    people.truncate(PAGE_SIZE);
-    let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", url_encode(last)));
+    let has_more = users.len() > PAGE_SIZE;
+    users.truncate(PAGE_SIZE);
+    let next = users.last().filter(|_| has_more).map(|last| format!("{base}?after={}", url_encode(last)));
     Ok(GroupPage {
         frame,
         name: view.group_name(name),
         key: name,
         base,
         description: group.description.as_deref().unwrap_or_default(),
-        basis: snapshot(group).basis(),
+        basis: snapshot(group).baseline(),
         is_protected: group.protected == Some(true),
         is_of_administrators: name == view.admin_group(),
-        people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
+        people: users.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
         apps: GroupApps::find(view, &console.app.text, name),
@@ -133,7 +138,7 @@ fn snapshot(group: &Group) -> Snapshot {
 }
 
 fn claims_of(group: &Group) -> ClaimList {
-    ClaimList::of(
+    ClaimList::from_claims(
         &Snapshot::default(),
         group.claims.iter().map(|values| CustomClaims { group: None, values, types: group.claim_types.as_ref() }),
     )
@@ -150,15 +155,15 @@ async fn edit_description(
     Ok(edit_form::submit(&console.app, &form, object, |view| view.get(&name).map(snapshot), save).await)
 }
 
-async fn save_description(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
-    edit.view.get::<Group>(name).ok_or_else(|| no_group(name))?;
+async fn save_description(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
+    edit.view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let description = edit.form.get("description");
     let question = EditGroup { name: name.to_owned(), fields: json!({ "description": description }) };
     match console.save(&edit, question).await {
-        Ok((_, receipt)) => Ok(console.done(&page_of_group(name), "saved", &receipt)),
+        Ok((_, receipt)) => Ok(console.redirect_done(&group_path(name), "saved", &receipt)),
         Err(error) => {
             let (description, basis) = (description.unwrap_or_default(), edit.basis.clone());
-            let page = page(console, &edit.view, name, "")?;
+            let page = build_page(console, &edit.view, name, "")?;
             Ok(reject_form(&GroupPage { description, basis, wrong_description: error.message, ..page }))
         }
     }
@@ -176,15 +181,15 @@ async fn change_claim(
     Ok(edit_form::submit(&console.app, &form, EditTarget::Group(name.clone()), snapshot, save).await)
 }
 
-async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+async fn save_claim(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     // `EditGroup` would create the group if it did not exist.
-    edit.view.get::<Group>(name).ok_or_else(|| no_group(name))?;
+    edit.view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     claims::check_freshness(console, &edit)?;
-    match console.save(&edit, EditGroup { name: name.to_owned(), fields: claims::change(&edit.form) }).await {
-        Ok((_, receipt)) => Ok(console.done(&page_of_group(name), "saved", &receipt)),
+    match console.save(&edit, EditGroup { name: name.to_owned(), fields: claims::claim_change(&edit.form) }).await {
+        Ok((_, receipt)) => Ok(console.redirect_done(&group_path(name), "saved", &receipt)),
         Err(error) => {
-            let page = page(console, &edit.view, name, "")?;
-            Ok(reject_form(&GroupPage { claims: page.claims.refused(&edit, &error), ..page }))
+            let page = build_page(console, &edit.view, name, "")?;
+            Ok(reject_form(&GroupPage { claims: page.claims.with_error(&edit, &error), ..page }))
         }
     }
 }
@@ -205,12 +210,14 @@ async fn change_members(
     let user = match if belongs { match_user(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
         UserMatch::One(user) => user,
         UserMatch::Ambiguous(users) => {
-            let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
+            let (page, problem) =
+                (build_page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
             let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
             return Ok(reject_form(&GroupPage { typed, problem, offered, ..page }));
         }
         UserMatch::NotFound => {
-            let (page, problem) = (page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
+            let (page, problem) =
+                (build_page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
             return Ok(reject_form(&GroupPage { typed, problem, ..page }));
         }
     };
@@ -222,19 +229,19 @@ async fn change_members(
     }
     let question = SetMembership { user, group: name.clone(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_done(&group_path(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
-            let page = page(&console, &view, &name, "")?;
+            let page = build_page(&console, &view, &name, "")?;
             Ok(reject_form(&GroupPage { typed, problem: error.message, ..page }))
         }
     }
 }
 
-fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
-    console.view().get::<Group>(name).ok_or_else(|| no_group(name))?;
+fn deletion_page<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
+    console.view().get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let (text, site) = (&console.app.text.group, console.app.site());
-    let base = site.at(&page_of_group(name));
+    let base = site.at(&group_path(name));
     Ok(ConfirmActionPage {
         warning: None,
         basis: FormBaseline::default(),
@@ -251,14 +258,14 @@ fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<Con
 }
 
 async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
-    Ok(render(&deletion(&console, &name, String::new())?))
+    Ok(render(&deletion_page(&console, &name, String::new())?))
 }
 
 async fn delete(console: Console, PathParams(name): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let question = DeleteGroup { name: name.clone() };
-    match console.change(question, &Wait::from_form(form.get("wait")).or_brief()).await {
-        Ok(((), receipt)) => Ok(console.done("/ui/groups", "deleted", &receipt)),
-        Err(error) => Ok(reject_form(&deletion(&console, &name, error.message)?)),
+    match console.apply_change(question, &WaitParams::from_form(form.get("wait")).or_brief()).await {
+        Ok(((), receipt)) => Ok(console.redirect_done("/ui/groups", "deleted", &receipt)),
+        Err(error) => Ok(reject_form(&deletion_page(&console, &name, error.message)?)),
     }
 }

@@ -12,10 +12,10 @@ use symbolon_core::state::{Group, View};
 
 use super::audit_format::url_safe;
 use super::frame::{Frame, MenuItem};
-use super::{Console, parameter};
+use super::{Console, query_param};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read;
 use crate::http::pages::response::{reject_form, render};
 
@@ -23,7 +23,7 @@ use crate::http::pages::response::{reject_form, render};
 const PAGE_SIZE: usize = 50;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/groups", get(list, Need::VIEW).post(create, Need::CHANGE))
+    Routes::new().route("/ui/groups", get(list, Requirement::VIEW).post(create, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -50,12 +50,12 @@ struct GroupRow<'a> {
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let (view, name) = (console.view(), parameter(&query, "name").unwrap_or_default());
-    render(&GroupsPage { name: &name, ..page(&console, &view, &query) })
+    let (view, name) = (console.view(), query_param(&query, "name").unwrap_or_default());
+    render(&GroupsPage { name: &name, ..build_page(&console, &view, &query) })
 }
 
-fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
-    let after = parameter(query, "after").unwrap_or_default();
+fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
+    let after = query_param(query, "after").unwrap_or_default();
     let sizes = console.app.user_index.group_sizes(&console.app, view);
     let mut groups: Vec<GroupRow<'_>> = view
         .all::<Group>(&after)
@@ -80,7 +80,7 @@ async fn create(console: Console, request: Request) -> Result<Response, ApiError
     Ok(edit_form::submit(&console.app, &form, object, |_| None, |edit| save_new(&console, edit)).await)
 }
 
-async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
+async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
     let form = &edit.form;
     let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
     let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
@@ -91,10 +91,10 @@ async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
         false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
     match result {
-        Ok((_, receipt)) => console.done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
         Err(error) => {
             let view = console.view();
-            let page = GroupsPage { name, description, problem: error.message, ..page(console, &view, "") };
+            let page = GroupsPage { name, description, problem: error.message, ..build_page(console, &view, "") };
             reject_form(&page).into_response()
         }
     }

@@ -4,13 +4,13 @@
 use axum::response::Response;
 
 use super::ConsoleUser;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::see_other;
 
 pub(super) fn routes() -> Routes {
     ["/", "/ui", "/ui/"]
         .into_iter()
-        .fold(Routes::new(), |routes, path| routes.route(path, get(redirect_home, Need::SIGNED_IN)))
+        .fold(Routes::new(), |routes, path| routes.route(path, get(redirect_home, Requirement::SIGNED_IN)))
 }
 
 async fn redirect_home(reader: ConsoleUser) -> Response {

@@ -51,12 +51,12 @@ pub(super) use self::users::UserSearchIndex;
 pub use self::users::users_csv;
 pub(super) use self::zone::browser_zone;
 use super::App;
-use super::admin::{self, Admin, Need};
-use super::edit_form::Edit;
+use super::admin::{self, Admin, Requirement};
+use super::edit_form::SaveAttempt;
 use super::pages::PageContext;
 use crate::http::login::session::{SameOrigin, open};
 use crate::http::login::sign_in_pages::sign_in_for;
-use crate::http::middleware::read::Wait;
+use crate::http::middleware::read::WaitParams;
 use crate::http::middleware::routing::Routes;
 use crate::http::pages::problem::{problem_page, unavailable_page};
 use crate::http::pages::response::see_other;
@@ -87,7 +87,7 @@ pub(super) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<Strin
     apps::start_url(id, client, issuer)
 }
 
-/// A user who meets the route's [`Need`]. Users without a session sign in first, and come back.
+/// A user who meets the route's [`Requirement`]. Users without a session sign in first, and come back.
 pub(super) struct ConsoleUser {
     pub(super) app: PageContext,
     pub(super) session: Session,
@@ -129,7 +129,9 @@ impl FromRequestParts<Arc<App>> for ConsoleUser {
                     app.monitor_cluster().await;
                 }
                 let reader = ConsoleUser { app: pages, session, path, address };
-                reader.require(parts.extensions.get().copied().unwrap_or(Need::CHANGE.fresh())).map(|()| reader)
+                reader
+                    .require(parts.extensions.get().copied().unwrap_or(Requirement::CHANGE.with_fresh_sign_in()))
+                    .map(|()| reader)
             }
             Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
             Err(other) => Err(unavailable_page(&pages, &other.message)),
@@ -172,9 +174,9 @@ impl ConsoleUser {
         Frame::new(self, here, query)
     }
 
-    fn refuse(&self) -> Response {
+    fn deny_access(&self) -> Response {
         let user = Actor::User(self.session.user.clone());
-        self.app.note_refusal(&user, "administer", self.path.clone(), "not an administrator");
+        self.app.audit_refusal(&user, "administer", self.path.clone(), "not an administrator");
         let (text, first) = (&self.app.text, self.app.site().at("/ui/"));
         let lead = match self.is_helper() {
             _ if self.view().has_withheld_role(&self.session.user) => text.person.own_role_withheld(first),
@@ -185,17 +187,17 @@ impl ConsoleUser {
     }
 
     /// Checks the need of the requested route.
-    fn require(&self, need: Need) -> Result<(), Response> {
+    fn require(&self, need: Requirement) -> Result<(), Response> {
         let (view, user) = (self.view(), Principal::from(Actor::User(self.session.user.clone())));
         let needed = need.permissions(&view, "");
         if !needed.is_empty() && user.require(&view, self.app.now(), needed).is_err() {
-            return Err(self.refuse());
+            return Err(self.deny_access());
         }
         need.recent.map_or(Ok(()), |_| self.require_recent_sign_in())
     }
 
     /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
-    /// [`Need::fresh`]. A handler calls it only if the request's content decides, or to preserve a form's input.
+    /// [`Requirement::with_fresh_sign_in`]. A handler calls it only if the request's content decides, or to preserve a form's input.
     pub(super) fn require_recent_sign_in(&self) -> Result<(), Response> {
         match self.session.may_grant_privileges(&self.view(), self.app.now()) {
             true => Ok(()),
@@ -212,65 +214,85 @@ impl Console {
 
     /// Makes a change as the administrators' routes do, and waits a moment for the nodes in reach. The error's
     /// message is for the page that asked, in the language of its reader.
-    pub(super) async fn change<Q, T>(&self, question: Q, wait: &Wait) -> Result<(T, Receipt), super::ApiError>
+    pub(super) async fn apply_change<Q, T>(
+        &self,
+        request: Q,
+        wait: &WaitParams,
+    ) -> Result<(T, Receipt), super::ApiError>
     where
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_page_default()).await;
-        changed.map_err(|error| self.translated(error))
+        let changed =
+            admin::commit_change(&self.app, Admin::from_session(&self.session), request, &wait.or_page_default())
+                .await;
+        changed.map_err(|error| self.translate_error(error))
     }
 
-    /// Like [`Console::change`], for a change that is derived from an edit's view.
-    async fn save<Q, T>(&self, edit: &Edit, question: Q) -> Result<(T, Receipt), super::ApiError>
+    /// Like [`Console::apply_change`], for a change that is derived from an edit's view.
+    async fn save<Q, T>(&self, edit: &SaveAttempt, request: Q) -> Result<(T, Receipt), super::ApiError>
     where
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        self.save_with(edit, Admin::of(&self.session), question, &Wait::from_form(edit.form.get("wait"))).await
+        self.save_with(
+            edit,
+            Admin::from_session(&self.session),
+            request,
+            &WaitParams::from_form(edit.form.get("wait")),
+        )
+        .await
     }
 
     /// Like [`Console::save`], with the preconditions of `admin` and another wait.
     async fn save_with<Q, T>(
         &self,
-        edit: &Edit,
+        edit: &SaveAttempt,
         admin: Admin,
-        question: Q,
-        wait: &Wait,
+        request: Q,
+        wait: &WaitParams,
     ) -> Result<(T, Receipt), super::ApiError>
     where
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
         let wait = wait.or_page_default();
-        let change = |precondition| admin::change(&self.app, admin.with_precondition(precondition), question, &wait);
+        let change =
+            |precondition| admin::commit_change(&self.app, admin.with_precondition(precondition), request, &wait);
         let saved = edit.commit(change).await;
         if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.require_recent_sign_in().is_err()
         {
             edit.after_sign_in.get_or_init(|| self.address.clone());
         }
-        saved.map_err(|error| self.translated(error))
+        saved.map_err(|error| self.translate_error(error))
     }
 
     /// Changes a membership that needs no confirmation in `view`. A role is granted only if that is still true.
     async fn set_membership(&self, view: &View, change: SetMembership) -> Result<((), Receipt), super::ApiError> {
-        let mut admin = Admin::of(&self.session);
+        let mut admin = Admin::from_session(&self.session);
         if change.belongs && view.confers_role(&change.group) {
             admin = admin.with_precondition(Precondition::unchanged(EditTarget::User(change.user.clone()), view));
         }
-        let changed = admin::change(&self.app, admin, change, &Wait::default().or_page_default()).await;
-        changed.map_err(|error| self.translated(error))
+        let changed = admin::commit_change(&self.app, admin, change, &WaitParams::default().or_page_default()).await;
+        changed.map_err(|error| self.translate_error(error))
     }
 
-    fn translated(&self, mut error: super::ApiError) -> super::ApiError {
+    fn translate_error(&self, mut error: super::ApiError) -> super::ApiError {
         error.message = self.app.text.localize(&error.reason).into_owned();
         error
     }
 
     /// Revokes an app's access to a user's account.
     async fn revoke_access(&self, user: String, client: String) -> Result<Receipt, Response> {
-        let question = EndAppAccess(RevokeConsent { user, client });
-        match admin::change(&self.app, Admin::of(&self.session), question, &Wait::default().or_brief()).await {
+        let request = EndAppAccess(RevokeConsent { user, client });
+        match admin::commit_change(
+            &self.app,
+            Admin::from_session(&self.session),
+            request,
+            &WaitParams::default().or_brief(),
+        )
+        .await
+        {
             Ok(((), receipt)) => Ok(receipt),
             Err(error) if error.status == 403 => Err(error.into_response()),
             Err(error) => Err(unavailable_page(&self.app, &error.message)),
@@ -279,13 +301,13 @@ impl Console {
 
     /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
     /// [`frame`].
-    pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
+    pub(super) fn redirect_done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
         let query = replication_status::confirmation_query(&self.view(), done, receipt);
         see_other(&format!("{}?{query}", self.app.site().at(path)))
     }
 }
 
-fn parameter(query: &str, name: &str) -> Option<String> {
+fn query_param(query: &str, name: &str) -> Option<String> {
     let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query).unwrap_or_default();
     pairs.into_iter().find(|(of, _)| of == name).map(|(_, value)| value)
 }

@@ -1,4 +1,4 @@
-//! The apps that a person may use, each with a link to its start page.
+//! The page that lists the apps that a user may access, each with a link to its start page.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,17 +10,17 @@ use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 
 use super::apps::{AppIcon, SearchResults, all_additional_clients, matches_search, start_url};
 use super::frame::{Frame, MenuItem};
-use super::{ConsoleUser, parameter};
-use crate::http::console::routing::{Need, Routes, get};
+use super::{ConsoleUser, query_param};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::app_logos;
-use crate::http::pages::response::{render, with_logos};
+use crate::http::pages::response::{render, render_with_logos};
 use crate::i18n::SafeHtml;
 
 /// Apps on one page. Each logo adds its host to a header of the answer.
 const PAGE_SIZE: usize = 60;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/my-apps", get(show, Need::SIGNED_IN))
+    Routes::new().route("/ui/my-apps", get(show, Requirement::SIGNED_IN))
 }
 
 #[derive(Template)]
@@ -42,9 +42,9 @@ struct Tile<'a> {
 async fn show(reader: ConsoleUser, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let view = reader.view();
-    let typed = parameter(&query, "q").unwrap_or_default();
-    let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
-    let apps = usable(&view, &reader.session.user, &typed);
+    let typed = query_param(&query, "q").unwrap_or_default();
+    let number = query_param(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
+    let apps = app_tiles(&view, &reader.session.user, &typed);
     let apps = SearchResults::new(apps, typed, number, PAGE_SIZE);
     let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.icon.url.clone()).collect();
     let person = view.user(&reader.session.user).map(|user| user.profile);
@@ -52,17 +52,17 @@ async fn show(reader: ConsoleUser, RawQuery(query): RawQuery) -> Response {
         profile.given_name.as_deref().filter(|name| !name.trim().is_empty()).or(profile.name.as_deref())
     });
     let (name, text) = (name.unwrap_or(view.user_name(&reader.session.user)), &reader.app.text.my_apps);
-    let welcome = match parameter(&query, "done").as_deref() {
+    let welcome = match query_param(&query, "done").as_deref() {
         Some("password") => Some(text.welcome(name)),
         Some("passkey") => Some(text.welcome_by_passkey(name)),
         Some(_) | None => None,
     };
     let page = MyAppsPage { frame: reader.frame(MenuItem::MyApps, &query), apps, welcome };
-    with_logos(render(&page), logos.iter().map(String::as_str))
+    render_with_logos(render(&page), logos.iter().map(String::as_str))
 }
 
 /// The apps that a person may open, by name.
-fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
+fn app_tiles<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let additional: BTreeSet<String> = all_additional_clients(view);
     // No administrator vouches for an app that registered itself, so it is not listed.
     let is_listed = |id: &str, client: &Client| {
@@ -77,7 +77,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_url(id, client, &view.issuer_for(client)).filter(|_| may_use(id))?;
-        let icon = AppIcon::new(app_logos::url(view, id, client.logo_uri.as_deref()), &client.name);
+        let icon = AppIcon::new(app_logos::logo_url(view, id, client.logo_uri.as_deref()), &client.name);
         Some(Tile { name: &client.name, start, icon })
     };
     let mut apps: Vec<Tile<'_>> = all.filter_map(tile).collect();

@@ -11,17 +11,23 @@ use symbolon_core::state::{Group, Namespace, View};
 
 use super::Console;
 use super::frame::{Frame, MenuItem};
-use super::users::{page_of, url_encode};
+use super::users::{url_encode, user_page_path};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{reject_form, render};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/people/{name}/rename", get(show_user_form, Need::VIEW).post(rename_user, Need::CHANGE))
-        .route("/ui/groups/{name}/rename", get(show_group_form, Need::VIEW).post(rename_group, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/rename",
+            get(show_user_form, Requirement::VIEW).post(rename_user, Requirement::CHANGE),
+        )
+        .route(
+            "/ui/groups/{name}/rename",
+            get(show_group_form, Requirement::VIEW).post(rename_group, Requirement::CHANGE),
+        )
 }
 
 #[derive(Template)]
@@ -40,9 +46,9 @@ struct RenamePage<'a> {
 }
 
 /// The page of the user or the group.
-fn home(namespace: Namespace, key: &str) -> String {
+fn owner_path(namespace: Namespace, key: &str) -> String {
     match namespace {
-        Namespace::Users => page_of(key),
+        Namespace::Users => user_page_path(key),
         Namespace::Groups => format!("/ui/groups/{}", url_encode(key)),
     }
 }
@@ -55,7 +61,7 @@ fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
     owner.text("name", view.current_name(namespace, key))
 }
 
-fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
+fn build_page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
     let view = console.view();
     let (exists, here) = match namespace {
         Namespace::Users => (view.user(key).is_some(), MenuItem::People),
@@ -65,18 +71,18 @@ fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<Ren
         return Err(ApiError::from(Refusal::not_found(namespace.noun(), key)).into_response());
     }
     let (frame, current) = (console.frame(here, ""), view.current_name(namespace, key).to_owned());
-    let back = frame.at(&home(namespace, key));
+    let back = frame.at(&owner_path(namespace, key));
     let base = back.trim_end_matches('/').to_owned();
-    let basis = snapshot(&view, namespace, key).basis();
+    let basis = snapshot(&view, namespace, key).baseline();
     Ok(RenamePage { frame, key, basis, typed: current.clone(), current, base, back, problem: String::new() })
 }
 
 async fn show_user_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
-    Ok(render(&page(&console, Namespace::Users, &key)?))
+    Ok(render(&build_page(&console, Namespace::Users, &key)?))
 }
 
 async fn show_group_form(console: Console, PathParams(key): PathParams) -> Result<Response, Response> {
-    Ok(render(&page(&console, Namespace::Groups, &key)?))
+    Ok(render(&build_page(&console, Namespace::Groups, &key)?))
 }
 
 async fn rename_user(console: Console, PathParams(key): PathParams, request: Request) -> Result<Response, Response> {
@@ -97,7 +103,12 @@ async fn rename(console: &Console, namespace: Namespace, key: &str, request: Req
     Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, namespace, key)), save).await)
 }
 
-async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+async fn save(
+    console: &Console,
+    namespace: Namespace,
+    key: &str,
+    edit: Arc<SaveAttempt>,
+) -> Result<Response, Response> {
     let typed = edit.form.get("name").unwrap_or_default().trim().to_owned();
     let (owner, name) = (key.to_owned(), typed.clone());
     let renamed = match namespace {
@@ -105,14 +116,14 @@ async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit
         Namespace::Groups => console.save(&edit, RenameGroup { group: owner, name }).await,
     };
     match renamed {
-        Ok(((), receipt)) => Ok(console.done(&home(namespace, key), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_done(&owner_path(namespace, key), "saved", &receipt)),
         Err(error) => {
             let problem = error.problem_of(&["name", "nodes"]).unwrap_or(&error.message).to_owned();
             Ok(reject_form(&RenamePage {
                 typed,
                 problem,
                 basis: edit.basis.clone(),
-                ..page(console, namespace, key)?
+                ..build_page(console, namespace, key)?
             }))
         }
     }

@@ -7,7 +7,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::request::Receipt;
 use symbolon_core::state::View;
 
-use crate::http::admin::node_name::name_of;
+use crate::http::admin::node_name::unique_node_name;
 
 /// The maximum number of nodes that a URL lists.
 const MAX_NAMED: usize = 20;
@@ -37,7 +37,7 @@ impl ReplicationStatus {
             .map(|node| {
                 // A peer that never sent anything has only an address, and no name.
                 let address = || view.pinned.get(&node).map(|peer| peer.address.clone()).unwrap_or_default();
-                let name = name_of(view, node).unwrap_or_else(address);
+                let name = unique_node_name(view, node).unwrap_or_else(address);
                 (name, has_change(lacks, node))
             })
             .collect();
@@ -48,7 +48,7 @@ impl ReplicationStatus {
 }
 
 /// The nodes that have not acknowledged a change yet, encoded for a URL.
-pub(super) fn lacking(view: &View, receipt: &Receipt) -> String {
+pub(super) fn encode_pending_nodes(view: &View, receipt: &Receipt) -> String {
     let lacks = |node: &NodeId| *node != view.identity.node && !receipt.held_by.contains(node);
     let (pending, replicated): (Vec<NodeId>, Vec<NodeId>) = members(view).partition(lacks);
     encode(&pending, &replicated)
@@ -72,7 +72,7 @@ fn has_change(encoded: &str, node: NodeId) -> bool {
 /// The query string for a page that confirms a change. `done` is a keyword of [`super::frame`].
 pub(super) fn confirmation_query(view: &View, done: &str, receipt: &Receipt) -> String {
     let warning = if receipt.is_unreplicated_revocation() { "&unreplicated=revocation" } else { "" };
-    format!("done={done}&lacks={}{warning}", lacking(view, receipt))
+    format!("done={done}&lacks={}{warning}", encode_pending_nodes(view, receipt))
 }
 
 /// This node and the peers that it gossips with.

@@ -1,13 +1,14 @@
-//! Declares console routes. Each handler has a [`Need`], which the [`Reader`](super::Reader) extractor checks.
+//! Declares console routes. Each handler has an access requirement ([`Need`]), which is checked when the signed-in
+//! user is extracted from the request.
 
-pub(super) use crate::http::admin::Need;
+pub(super) use crate::http::admin::Requirement;
 use crate::http::middleware::routing::{self, Endpoint};
 
 /// Paths whose handlers all have a need.
 pub(super) struct Routes(routing::Routes);
 
 /// The handlers of one path, each with its need.
-pub(super) struct Methods(routing::Methods);
+pub(super) struct Methods(routing::MethodHandlers);
 
 impl Routes {
     pub(super) fn new() -> Routes {
@@ -27,16 +28,16 @@ impl Routes {
     }
 }
 
-pub(super) fn get<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
+pub(super) fn get<T>(handler: impl Endpoint<T>, need: Requirement) -> Methods {
     Methods(routing::get(handler).with_extension(need))
 }
 
-pub(super) fn post<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
+pub(super) fn post<T>(handler: impl Endpoint<T>, need: Requirement) -> Methods {
     Methods(routing::post(handler).with_extension(need))
 }
 
 impl Methods {
-    pub(super) fn post<T>(self, handler: impl Endpoint<T>, need: Need) -> Methods {
+    pub(super) fn post<T>(self, handler: impl Endpoint<T>, need: Requirement) -> Methods {
         Methods(self.0.post(handler).with_extension(need))
     }
 }

@@ -3,7 +3,7 @@
 use hyper::HeaderMap;
 use symbolon_server_base::formats::date::Zone;
 
-use crate::http::login::session::cookie;
+use crate::http::login::session::find_cookie;
 
 /// The cookie with the zone's IANA name.
 const NAME_COOKIE: &str = "symbolon_time_zone";
@@ -12,6 +12,6 @@ const OFFSET_COOKIE: &str = "symbolon_zone";
 
 /// The time zone of the browser that sent a request, or UTC if it reported none.
 pub(in crate::http) fn browser_zone(headers: &HeaderMap) -> Zone {
-    let by_offset = || Zone::fixed(cookie(headers, OFFSET_COOKIE)?.parse().ok()?);
-    cookie(headers, NAME_COOKIE).and_then(Zone::named).or_else(by_offset).unwrap_or_default()
+    let by_offset = || Zone::fixed_offset(find_cookie(headers, OFFSET_COOKIE)?.parse().ok()?);
+    find_cookie(headers, NAME_COOKIE).and_then(Zone::from_name).or_else(by_offset).unwrap_or_default()
 }

@@ -40,7 +40,7 @@ impl FormBaseline {
 }
 
 /// One attempt to save a form.
-pub(super) struct Edit {
+pub(super) struct SaveAttempt {
     /// The state from which the change must be derived.
     pub(super) view: Arc<View>,
     /// The values of `view`, with the user's edits.
@@ -53,7 +53,7 @@ pub(super) struct Edit {
     is_outdated: AtomicBool,
 }
 
-impl Edit {
+impl SaveAttempt {
     /// Runs `change` with the precondition that it must pass to the core, unless a field is in conflict.
     pub(super) async fn commit<T, F>(&self, change: impl FnOnce(Precondition) -> F) -> Result<T, ApiError>
     where
@@ -75,7 +75,7 @@ pub(super) async fn submit<F: Future<Output: IntoResponse>>(
     sent: &FormFields,
     object: EditTarget,
     snapshot: impl Fn(&View) -> Option<Snapshot>,
-    save: impl Fn(Arc<Edit>) -> F,
+    save: impl Fn(Arc<SaveAttempt>) -> F,
 ) -> Response {
     let mut attempts = 0;
     loop {
@@ -86,7 +86,7 @@ pub(super) async fn submit<F: Future<Output: IntoResponse>>(
         };
         let precondition = Precondition::unchanged(object.clone(), &view);
         let (after_sign_in, is_outdated) = (OnceLock::new(), AtomicBool::new(false));
-        let edit = Arc::new(Edit { view, form, basis, after_sign_in, precondition, is_outdated });
+        let edit = Arc::new(SaveAttempt { view, form, basis, after_sign_in, precondition, is_outdated });
         let mut response = save(edit.clone()).await.into_response();
         if let Some(page) = edit.after_sign_in.get() {
             return sign_in_for(app, page);

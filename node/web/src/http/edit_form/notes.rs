@@ -1,14 +1,19 @@
-//! Describes a field in conflict with the label and unit that its form shows.
+//! Builds the message for a form field that was edited concurrently, with the label and unit that the form shows.
 
 use super::EMPTY_LIST;
 use crate::i18n::{SafeHtml, Texts};
 
-pub(super) fn conflict<'a>(text: &'a Texts, name: &str, label: Option<SafeHtml<'a>>, stored: &[String]) -> String {
+pub(super) fn conflict_message<'a>(
+    text: &'a Texts,
+    name: &str,
+    label: Option<SafeHtml<'a>>,
+    stored: &[String],
+) -> String {
     let (label, stored) = (label.unwrap_or_else(|| default_label(text, name)), stored.join(", "));
     let value = match (name, stored.as_str()) {
         (_, "" | EMPTY_LIST) => return text.save_bar.cleared(label).plain(),
         ("ttl", minutes) => {
-            SafeHtml::join([SafeHtml::escape(&text.with_point(minutes)), text.one_app.minutes()], " ")
+            SafeHtml::join([SafeHtml::escape(&text.localize_decimal(minutes)), text.one_app.minutes()], " ")
         }
         ("who", "all") => text.app_access.everybody(),
         ("who", "groups") => text.app_access.in_groups(),

@@ -63,7 +63,7 @@ fn digest(value: &Value) -> Vec<u8> {
 
 impl FieldKind {
     /// A value's items, without the differences that browsers introduce.
-    fn items(self, value: &str) -> Vec<String> {
+    fn normalized_items(self, value: &str) -> Vec<String> {
         let mut items: Vec<String> = match self {
             FieldKind::Text => vec![value.trim().replace(['\r', '\n'], "")],
             FieldKind::Checkbox => Vec::from_iter((!value.is_empty()).then(|| PREFILLED.to_owned())),
@@ -81,7 +81,7 @@ impl FieldKind {
 
 impl ShownValues {
     /// `None` for a form without the hidden input, all of whose fields count as edited.
-    pub(in crate::http) fn of(form: &FormFields) -> Result<Option<ShownValues>, ApiError> {
+    pub(in crate::http) fn from_form(form: &FormFields) -> Result<Option<ShownValues>, ApiError> {
         let Some(text) = mutate!(StaleFormOverwrites, form.get(FIELD), { None }) else {
             return Ok(None);
         };
@@ -92,7 +92,7 @@ impl ShownValues {
     }
 
     /// Whether the field had exactly these items.
-    pub(in crate::http) fn had(&self, name: &str, items: &[impl serde::Serialize]) -> bool {
+    pub(in crate::http) fn had_items(&self, name: &str, items: &[impl serde::Serialize]) -> bool {
         self.position(&json!([name, items])).is_some()
     }
 
@@ -129,28 +129,28 @@ impl Field {
 
 impl Snapshot {
     /// For a form in which the user names the object, which may be new or another than the one shown.
-    pub(in crate::http) fn about(self, subject: &str, exists: bool) -> Snapshot {
+    pub(in crate::http) fn with_subject(self, subject: &str, exists: bool) -> Snapshot {
         Snapshot { subject: subject.to_owned(), is_missing: !exists, ..self }
     }
 
     /// Adds a fact on which the user's decision rests. If it changes, the whole form is in conflict.
-    pub(in crate::http) fn assuming(mut self, name: &str, fact: impl serde::Serialize) -> Snapshot {
+    pub(in crate::http) fn with_assumption(mut self, name: &str, fact: impl serde::Serialize) -> Snapshot {
         self.assumptions.push(json!({ name: fact }));
         self
     }
 
     /// For a form that must not apply to a later user with the same name.
     pub(in crate::http) fn of_user(view: &View, name: &str) -> Snapshot {
-        Snapshot::default().assuming("user", view.user(name).map(|user| user.sub.to_string()))
+        Snapshot::default().with_assumption("user", view.user(name).map(|user| user.sub.to_string()))
     }
 
     /// For a form that must not apply to a later app with the same ID.
-    pub(in crate::http) fn of_app(client: &Client) -> Snapshot {
-        Snapshot::default().assuming("app", (client.created.0, client.creation))
+    pub(in crate::http) fn for_app(client: &Client) -> Snapshot {
+        Snapshot::default().with_assumption("app", (client.created.0, client.creation))
     }
 
     /// Names lists that allow everything while they are blank. An edit from or to that state cannot be merged.
-    pub(in crate::http) fn filtering(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+    pub(in crate::http) fn with_filter_lists(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
         self.filters.extend(names);
         self
     }
@@ -161,7 +161,7 @@ impl Snapshot {
     }
 
     /// Sets the label of the last field, for a form that is generated from a schema.
-    pub(in crate::http) fn labeled(mut self, label: SafeHtml<'_>) -> Snapshot {
+    pub(in crate::http) fn with_label(mut self, label: SafeHtml<'_>) -> Snapshot {
         if let Some(field) = self.fields.last_mut() {
             field.label = Some(label.into_owned());
         }
@@ -177,22 +177,22 @@ impl Snapshot {
     }
 
     /// Names fields on which another edit of the user relies, so that any concurrent change to them is a conflict.
-    pub(in crate::http) fn confirming(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+    pub(in crate::http) fn with_dependencies(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
         self.confirmed.extend(names);
         self
     }
 
     /// Names fields that the page does not render, and that keep their stored values.
-    pub(in crate::http) fn omitting(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+    pub(in crate::http) fn with_omitted(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
         self.omitted.extend(names);
         self
     }
 
-    pub(in crate::http) fn basis(&self) -> FormBaseline {
+    pub(in crate::http) fn baseline(&self) -> FormBaseline {
         let mut bytes = digest(&json!((!self.is_missing).then_some(&self.subject)));
         bytes.extend(self.assumptions.iter().flat_map(digest));
         for Field { name, kind, value, .. } in &self.fields {
-            let items = kind.items(if self.omitted.contains(name) { "" } else { value });
+            let items = kind.normalized_items(if self.omitted.contains(name) { "" } else { value });
             bytes.extend(digest(&json!([name, items])));
             bytes.extend(items.iter().filter(|_| kind.is_list()).flat_map(|item| digest(&json!([name, item]))));
         }
@@ -200,16 +200,18 @@ impl Snapshot {
     }
 
     /// The fields that have their stored value in this form.
-    pub(in crate::http) fn unchanged(&self, form: &FormFields) -> Vec<&'static str> {
-        let unchanged =
-            self.fields.iter().filter(|field| submitted_items(field, form) == field.kind.items(&field.value));
+    pub(in crate::http) fn unchanged_fields(&self, form: &FormFields) -> Vec<&'static str> {
+        let unchanged = self
+            .fields
+            .iter()
+            .filter(|field| submitted_items(field, form) == field.kind.normalized_items(&field.value));
         unchanged.map(|field| field.name).collect()
     }
 
     /// Brings the changes since the page was loaded into the form. A field in conflict keeps the user's input.
     pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<FormBaseline, ApiError> {
-        let mut basis = self.basis();
-        let Some(mut shown) = ShownValues::of(form)? else { return Ok(basis) };
+        let mut basis = self.baseline();
+        let Some(mut shown) = ShownValues::from_form(form)? else { return Ok(basis) };
         // A confirmation page shows no notes, so its error gives the reason.
         basis.refusal =
             if self.fields.is_empty() { text.save_bar.outdated() } else { text.one_app.not_saved() }.plain();
@@ -225,21 +227,21 @@ impl Snapshot {
             shown.0.clear();
         }
         for field in &self.fields {
-            let (typed, stored) = (submitted_items(field, form), field.kind.items(&field.value));
+            let (typed, stored) = (submitted_items(field, form), field.kind.normalized_items(&field.value));
             let is_confirmed = self.confirmed.contains(&field.name);
             if field.kind == FieldKind::Checkbox && typed == stored {
                 continue;
             }
-            if shown.had(field.name, &typed) && !is_confirmed {
+            if shown.had_items(field.name, &typed) && !is_confirmed {
                 field.write(form, &stored);
-            } else if typed != stored && !shown.had(field.name, &stored) {
+            } else if typed != stored && !shown.had_items(field.name, &stored) {
                 let toggles_filter =
-                    self.filters.contains(&field.name) && (typed.is_empty() || shown.had(field.name, &[""; 0]));
+                    self.filters.contains(&field.name) && (typed.is_empty() || shown.had_items(field.name, &[""; 0]));
                 match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed && !toggles_filter) {
                     Some(merged) => field.write(form, &merged),
                     None => basis
                         .conflicts
-                        .push((field.name, notes::conflict(text, field.name, field.label.clone(), &stored))),
+                        .push((field.name, notes::conflict_message(text, field.name, field.label.clone(), &stored))),
                 }
             }
         }
@@ -250,6 +252,6 @@ impl Snapshot {
 fn submitted_items(field: &Field, form: &FormFields) -> Vec<String> {
     match field.kind {
         FieldKind::Choices => form.all(field.name).map(str::to_owned).collect(),
-        kind => kind.items(form.get(field.name).unwrap_or_default()),
+        kind => kind.normalized_items(form.get(field.name).unwrap_or_default()),
     }
 }

@@ -32,7 +32,7 @@ impl<Q: Question> Question for ForUser<Q> {
 }
 
 /// The reason that the audit log gives for a failed sign-in under this name. It may reveal more than the response.
-pub(in crate::http) fn reason(view: &View, typed: &str, fault: LoginFault) -> String {
+pub(in crate::http) fn failure_reason(view: &View, typed: &str, fault: LoginFault) -> String {
     let is_unverified = || view.find_user(typed).is_none() && view.find_by_unverified_address(typed).is_some();
     match fault {
         LoginFault::BadCredentials if is_unverified() => {

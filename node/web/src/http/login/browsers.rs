@@ -58,7 +58,7 @@ impl SignInSource {
 }
 
 /// The names of the browser and the system behind a number; `None` for what is unknown.
-pub(in crate::http) fn names(number: u8) -> (Option<&'static str>, Option<&'static str>) {
+pub(in crate::http) fn browser_and_system(number: u8) -> (Option<&'static str>, Option<&'static str>) {
     let name =
         |table: &[UserAgentPattern], number: u8| table.iter().find(|known| known.0 == number).map(|known| known.2);
     (name(BROWSERS, number >> 4), name(SYSTEMS, number & 0xf))
@@ -66,7 +66,7 @@ pub(in crate::http) fn names(number: u8) -> (Option<&'static str>, Option<&'stat
 
 /// Describes a browser and its system in a few words, such as `Firefox on Linux`.
 pub(in crate::http) fn describe(text: &Texts, number: u8) -> SafeHtml<'_> {
-    match names(number) {
+    match browser_and_system(number) {
         (Some(browser), Some(system)) => text.sessions.browser_on(browser, system),
         (Some(browser), None) => SafeHtml::escape(browser),
         (None, Some(system)) => text.sessions.unknown_on(system),
@@ -83,9 +83,13 @@ fn user_agent_code(headers: &HeaderMap) -> u8 {
 }
 
 impl App {
-    /// The browser and the network address of a request. The address is left out where it may be that of a proxy, which would mislead people.
+    /// The browser and the network address of a request. The address is left out where it may be that of a proxy,
+    /// which would mislead users.
     pub(in crate::http) fn source_of(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
-        SignInSource { browser: user_agent_code(headers), address: self.callers.are_known().then_some(address) }
+        SignInSource {
+            browser: user_agent_code(headers),
+            address: self.callers.sees_real_addresses().then_some(address),
+        }
     }
 
     /// Adds a new session to the list of its user. The sign-in does not wait for this, so it also works where nothing can be written.
@@ -96,7 +100,7 @@ impl App {
         let (handle, actor) = (self.handle.clone(), Actor::User(session.user.clone()));
         let question = ListSession { session: session.clone(), browser, address };
         task::spawn(async move {
-            if let Err(unavailable) = handle.ask(actor, question, None).await {
+            if let Err(unavailable) = handle.request(actor, question, None).await {
                 tracing::debug!(%unavailable, "could not add a session to the user's session list");
             }
         });
@@ -112,7 +116,7 @@ mod tests {
         let named = |user_agent: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(USER_AGENT, user_agent.parse().expect("a header"));
-            names(user_agent_code(&headers))
+            browser_and_system(user_agent_code(&headers))
         };
         let firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
         assert_eq!(named(firefox), (Some("Firefox"), Some("Linux")));

@@ -9,14 +9,14 @@ use hyper::HeaderMap;
 use symbolon_core::oauth::{Authorization, Authorize, ConsentPrompt, GrantConsent};
 use symbolon_core::request::Actor;
 
-use super::session::{SameOrigin, cookie_of, open};
+use super::session::{SameOrigin, open, read_session_cookie};
 use super::shown_user;
 use super::sign_in_pages::{continue_to, initial_of, retry_page, return_to_app};
 use crate::http::ApiError;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::unavailable_page;
-use crate::http::pages::response::{render, see_other, with_logo};
+use crate::http::pages::response::{render, render_with_logo, see_other};
 use crate::http::pages::{PageContext, Site, app_logos};
 use crate::i18n::{SafeHtml, Texts};
 
@@ -48,7 +48,7 @@ async fn show(
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let question = Authorize::new(&query, cookie_of(&app, &headers));
+    let question = Authorize::new(&query, read_session_cookie(&app, &headers));
     match app.authorize(peer.ip(), question).await {
         Ok((Authorization::Consent(asking), _)) => {
             let letters = [initial_of(&asking.app.name), initial_of(&asking.user)];
@@ -60,7 +60,7 @@ async fn show(
                 asks: consent_items(&app.text, &asking),
                 asking: &asking,
             };
-            with_logo(render(&page), Some(&asking.app))
+            render_with_logo(render(&page), Some(&asking.app))
         }
         Ok((Authorization::SignIn { request, .. }, _)) => {
             see_other(&format!("{}/ui/sign-in?{request}", app.site().root))
@@ -82,22 +82,22 @@ async fn submit(
     let request = form.get("request").unwrap_or_default().to_owned();
     let app = app.for_request(&request);
     let root = app.site().root;
-    let next = match (form.get("answer"), cookie_of(&app, &headers)) {
+    let next = match (form.get("answer"), read_session_cookie(&app, &headers)) {
         (Some("allow"), Some(cookie)) => {
             // The core accepts the consent only from the session that saw the page. But the request would then start
             // again, and might sign another user in to the app without showing any page.
             if let Ok(session) = open(&app, &headers, peer.ip().to_string()).await
-                && let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &session.user)
+                && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &session.user)
             {
                 return Ok(refusal);
             }
             let question = GrantConsent { request: request.clone(), cookie };
-            match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
+            match app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await {
                 Ok((next, _)) => next,
                 Err(unavailable) => return Ok(unavailable_page(&app, &unavailable.to_string())),
             }
         }
-        (Some("deny"), _) => Some(Authorize::refusal(&request)),
+        (Some("deny"), _) => Some(Authorize::denial_query(&request)),
         _ => None,
     };
     // Without a valid answer the request begins again, and leads to this page.
@@ -105,7 +105,7 @@ async fn submit(
     Ok(continue_to(&app, app.text.consent.thanks(), next))
 }
 
-/// The title and the detail that describe a scope to people.
+/// The title and the detail that describe a scope to users.
 pub(in crate::http) fn describe_scope<'a>(
     text: &'a Texts,
     name: &str,
@@ -125,7 +125,7 @@ pub(in crate::http) fn describe_scope<'a>(
     }
 }
 
-/// The place of a scope in a list for people: the usual ones first, and `offline_access` at the end.
+/// The place of a scope in a list for users: the usual ones first, and `offline_access` at the end.
 pub(in crate::http) fn scope_order(name: &str) -> usize {
     let usual = ["openid", "profile", "email", "phone", "address", "groups"];
     let others = usual.len();

@@ -12,25 +12,25 @@ use hyper::StatusCode;
 use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::Activity;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::formats::date::Zone;
 use symbolon_server_base::runtime::task;
 
 use super::pending;
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
-use super::sign_in_pages::or_account;
+use super::sign_in_pages::query_or_account;
 use crate::http::console::browser_zone;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::pages::problem::unavailable_page;
-use crate::http::pages::response::{after_form, reject_form, render, see_other};
+use crate::http::pages::response::{reject_form, render, render_form_result, see_other};
 use crate::http::pages::{PageContext, Site};
 use crate::http::{ApiError, App};
 use crate::i18n::SafeHtml;
 
-/// The most reset mails that one person gets in a burst, whichever name or address the requests use.
+/// The maximum number of reset mails that one user gets in a burst, whichever name or address the requests use.
 const MAIL_BURST: u64 = 3;
 /// The time until one more mail is allowed. It is multiplied by the number of nodes, since each counts separately.
 const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
@@ -44,8 +44,8 @@ pub(in crate::http) fn routes() -> Routes {
 
 /// The rate limits on password reset emails.
 pub(in crate::http) struct ResetMailLimits {
-    /// The limit per login name. The answer hides that it was reached, which would reveal that two names belong to one
-    /// person.
+    /// The limit per login name. The response hides that it was reached, which would reveal that two names belong to
+    /// one user.
     to_user: Limiter<String>,
     /// The limit per network address. A request counts whether or not the name exists.
     from_address: Limiter<IpAddr>,
@@ -75,9 +75,11 @@ struct SentPage<'a> {
 
 async fn show(app: PageContext, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let request = or_account(&query);
-    match app.mailer.is_there() {
-        true => pending::remember(&app, request, render(&ForgotPage { site: app.site(), request, problem: None })),
+    let request = query_or_account(&query);
+    match app.mailer.is_configured() {
+        true => {
+            pending::store_request(&app, request, render(&ForgotPage { site: app.site(), request, problem: None }))
+        }
         // The sign-in page says whom to ask.
         false => see_other(&format!("{}/ui/sign-in?{request}", app.site().root)),
     }
@@ -92,32 +94,35 @@ async fn submit(
     let zone = browser_zone(request.headers());
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (query, typed) = (or_account(field("request")), field("username").trim());
+    let (query, typed) = (query_or_account(field("request")), field("username").trim());
     let app = app.for_request(query);
     let wrong = |problem| reject_form(&ForgotPage { site: app.site(), request: query, problem: Some(problem) });
     if typed.is_empty() || typed.len() > MAX_USERNAME_BYTES {
         return Ok(wrong(app.text.forgot.nobody()));
     }
-    if !app.mailer.is_there() {
+    if !app.mailer.is_configured() {
         return Ok(see_other(&format!("{}/ui/sign-in?{query}", app.site().root)));
     }
     if !app.handle.view().may(Activity::Issue(app.clock.now())) {
         return Ok(unavailable_page(&app, "this node is not ready"));
     }
-    let refill_ms = ADDRESS_REFILL_MS * app.nodes();
+    let refill_ms = ADDRESS_REFILL_MS * app.node_count();
     let ResetMailLimits { from_address, .. } = &app.reset_mail_limits;
-    if app.callers.are_known() && !from_address.allows(network(peer.ip()), refill_ms, app.clock.now().tick) {
+    if app.callers.sees_real_addresses()
+        && !from_address.try_acquire(client_network(peer.ip()), refill_ms, app.clock.now().tick)
+    {
         let why = "too many password reset requests from this IP address";
-        app.note_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
+        app.audit_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
         return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
     }
-    let page = after_form(&SentPage { site: app.site(), request: query, typed });
-    let question = ForgotPasswordForApp { typed: typed.to_owned(), app: pending::client_of(query) };
+    let page = render_form_result(&SentPage { site: app.site(), request: query, typed });
+    let question = ForgotPasswordForApp { typed: typed.to_owned(), app: pending::client_id_from_query(query) };
     task::spawn(send_reset_mail((*app).clone(), peer.ip(), question, app.accepted.clone(), zone));
     Ok(page)
 }
 
-/// Sends the mail, if there is one to send. If not, the audit trail says why, but does not repeat a name that nobody has.
+/// Sends the mail, if there is one to send. Otherwise the audit log records why, but omits a name that belongs to no
+/// user.
 async fn send_reset_mail(
     app: Arc<App>,
     address: IpAddr,
@@ -131,8 +136,8 @@ async fn send_reset_mail(
         let user = view.find_user(typed).or_else(|| view.find_by_unverified_address(typed));
         user.map(|name| name.to_string()).unwrap_or_default()
     };
-    let refuse = |why: &str| app.note_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
-    let found = match app.ask(actor.clone(), question, None).await {
+    let refuse = |why: &str| app.audit_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
+    let found = match app.execute(actor.clone(), question, None).await {
         Ok((found, _)) => found,
         Err(unavailable) => return refuse(&unavailable.to_string()),
     };
@@ -146,11 +151,11 @@ async fn send_reset_mail(
         });
     };
     let now = app.clock.now().tick;
-    if !app.reset_mail_limits.to_user.allows(user.clone(), MAIL_REFILL_MS * app.nodes(), now) {
+    if !app.reset_mail_limits.to_user.try_acquire(user.clone(), MAIL_REFILL_MS * app.node_count(), now) {
         return refuse("too many password reset emails were sent to this user recently");
     }
-    app.note(&actor, ForgotPassword::NAME, user.clone());
-    app.mailer.post(app.compose_in_zone(
+    app.audit_event(&actor, ForgotPassword::NAME, user.clone());
+    app.mailer.send_in_background(app.compose_in_zone(
         Recipient { user, email },
         &accepted,
         zone,

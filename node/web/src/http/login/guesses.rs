@@ -9,13 +9,13 @@ use symbolon_core::login::LoginFault;
 use symbolon_core::request::{AuditDetails, Context, Outcome, Question};
 use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 
 /// Wrong passwords and codes for one account in one burst.
-pub(in crate::http) const GUESSES: u64 = 10;
+pub(in crate::http) const GUESS_BURST: u64 = 10;
 /// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
 pub(in crate::http) const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
 /// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
@@ -31,7 +31,7 @@ pub(in crate::http) struct GuessLimits {
     by_address: Limiter<IpAddr>,
     /// By cookie, for browsers in which the user signed in before. Guesses from elsewhere never reach this table.
     by_browser: Limiter<String>,
-    /// How long one of a user's known browsers has to wait, by [`browsers_of`]. It is only shown to administrators.
+    /// How long one of a user's known browsers has to wait, by [`known_browsers_key`]. It is only shown to administrators.
     browser_waits: Limiter<(String, String)>,
     key: LimitKey,
 }
@@ -39,9 +39,9 @@ pub(in crate::http) struct GuessLimits {
 impl GuessLimits {
     pub(in crate::http) fn new(key: LimitKey) -> GuessLimits {
         GuessLimits {
-            by_name: Limiter::new(GUESSES, key),
+            by_name: Limiter::new(GUESS_BURST, key),
             by_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
-            by_browser: Limiter::new(GUESSES, key),
+            by_browser: Limiter::new(GUESS_BURST, key),
             browser_waits: Limiter::new(1, key),
             key,
         }
@@ -53,21 +53,21 @@ impl GuessLimits {
     }
 }
 
-/// The buckets that pay for an attempt.
-enum Guesser {
+/// Selects the token buckets that an attempt is charged to.
+enum AttemptSource {
     KnownBrowser { cookie: String, all: (String, String) },
     Unknown { name: String, network: Option<IpAddr> },
 }
 
 /// Identifies the set of a user's known browsers. A cutoff invalidates their cookies, and so starts a new set.
-fn browsers_of(view: &View, user: &str) -> (String, String) {
+fn known_browsers_key(view: &View, user: &str) -> (String, String) {
     (user.to_owned(), KnownCutoffs(vec![view.cutoff_names(CutoffSubject::User(user))]).to_text())
 }
 
 /// The tokens of one attempt. Dropping the reservation returns them, unless the attempt was a wrong guess.
 pub(in crate::http) struct Reservation {
     guesses: Arc<GuessLimits>,
-    guesser: Guesser,
+    guesser: AttemptSource,
     nodes: u64,
     is_wrong: AtomicBool,
 }
@@ -81,31 +81,35 @@ impl App {
         browser: Option<String>,
         address: IpAddr,
     ) -> Option<Reservation> {
-        let (guesses, nodes, now) = (self.guesses.clone(), self.nodes(), self.clock.now().tick);
+        let (guesses, nodes, now) = (self.guesses.clone(), self.node_count(), self.clock.now().tick);
         let refill_ms = GUESS_REFILL_MS * nodes;
         let guesser = if let Some(cookie) = browser {
-            guesses.by_browser.allows(cookie.clone(), refill_ms, now).then_some(())?;
-            Guesser::KnownBrowser { cookie, all: browsers_of(&self.handle.view(), user) }
+            guesses.by_browser.try_acquire(cookie.clone(), refill_ms, now).then_some(())?;
+            AttemptSource::KnownBrowser { cookie, all: known_browsers_key(&self.handle.view(), user) }
         } else {
             // A directory ignores the case of names, so all spellings count as one.
-            let (name, network) = (user.to_lowercase(), self.callers.are_known().then(|| network(address)));
-            guesses.by_name.allows(name.clone(), refill_ms, now).then_some(())?;
+            let (name, network) =
+                (user.to_lowercase(), self.callers.sees_real_addresses().then(|| client_network(address)));
+            guesses.by_name.try_acquire(name.clone(), refill_ms, now).then_some(())?;
             let address_refill_ms = GUESS_FROM_ADDRESS_REFILL_MS * nodes;
-            if network.is_some_and(|network| !guesses.by_address.allows(network, address_refill_ms, now)) {
+            if network.is_some_and(|network| !guesses.by_address.try_acquire(network, address_refill_ms, now)) {
                 guesses.by_name.refund(&name, refill_ms);
                 return None;
             }
-            Guesser::Unknown { name, network }
+            AttemptSource::Unknown { name, network }
         };
         Some(Reservation { guesses, guesser, nodes, is_wrong: AtomicBool::new(false) })
     }
 
     /// When every browser may guess again for this user at this node, if too many guesses were wrong.
     pub(in crate::http) fn next_guess_at(&self, user: &str) -> Option<Wall> {
-        let (now, refill_ms) = (self.clock.now(), GUESS_REFILL_MS * self.nodes());
+        let (now, refill_ms) = (self.clock.now(), GUESS_REFILL_MS * self.node_count());
         let unknown = self.guesses.by_name.next_token(&user.to_lowercase(), refill_ms, now.tick);
-        let known =
-            self.guesses.browser_waits.next_token(&browsers_of(&self.handle.view(), user), refill_ms, now.tick);
+        let known = self.guesses.browser_waits.next_token(
+            &known_browsers_key(&self.handle.view(), user),
+            refill_ms,
+            now.tick,
+        );
         Some(Wall(now.wall.0 + (unknown.max(known)?.0 - now.tick.0)))
     }
 }
@@ -117,8 +121,8 @@ impl Drop for Reservation {
         }
         let refill_ms = GUESS_REFILL_MS * self.nodes;
         match &self.guesser {
-            Guesser::KnownBrowser { cookie, .. } => self.guesses.by_browser.refund(cookie, refill_ms),
-            Guesser::Unknown { name, network } => {
+            AttemptSource::KnownBrowser { cookie, .. } => self.guesses.by_browser.refund(cookie, refill_ms),
+            AttemptSource::Unknown { name, network } => {
                 self.guesses.by_name.refund(name, refill_ms);
                 if let Some(network) = network {
                     self.guesses.by_address.refund(network, GUESS_FROM_ADDRESS_REFILL_MS * self.nodes);
@@ -128,13 +132,13 @@ impl Drop for Reservation {
     }
 }
 
-/// A question that checks a password or a code, with the tokens that pay for it.
+/// A request that checks a password or a code, with the rate limit tokens that are reserved for it.
 ///
 /// The response cannot show whether the check took place: a node also returns 503 after a wrong password if it cannot
-/// ask its peers for a newer one. So the reservation travels with the question, and sees each of its outcomes.
-pub(in crate::http) struct Attempt<Q>(pub(in crate::http) Q, pub(in crate::http) Reservation);
+/// query its peers for a newer one. So the reservation stays with the request, and observes each of its outcomes.
+pub(in crate::http) struct LimitedAttempt<Q>(pub(in crate::http) Q, pub(in crate::http) Reservation);
 
-impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question for Attempt<Q> {
+impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question for LimitedAttempt<Q> {
     type Answer = Q::Answer;
 
     const NAME: &'static str = Q::NAME;
@@ -148,7 +152,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let Attempt(question, Reservation { guesses, guesser, nodes, is_wrong }) = self;
+        let LimitedAttempt(question, Reservation { guesses, guesser, nodes, is_wrong }) = self;
         let outcome = question.decide(on);
         let counts = match &outcome {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
@@ -157,7 +161,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
             Outcome::Work(_) => on.known.has_wrong_password(),
         };
         is_wrong.store(counts, Ordering::Relaxed);
-        if let Guesser::KnownBrowser { cookie, all } = guesser
+        if let AttemptSource::KnownBrowser { cookie, all } = guesser
             && counts
             && let Some(next) = guesses.by_browser.next_token(cookie, GUESS_REFILL_MS * nodes, on.now.tick)
         {

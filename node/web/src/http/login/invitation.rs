@@ -9,7 +9,7 @@ use hyper::{HeaderMap, StatusCode};
 use symbolon_core::admin::{INVITATION_PATH, InvitationFault, ReadInvitation, UseInvitation};
 use symbolon_core::request::Question;
 use symbolon_core::state::{InvitationStatus, UserInvitation};
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
@@ -31,15 +31,15 @@ const REFILL_MS: u64 = 5000;
 const FIRST_PAGE: &str = "/ui/my-apps?done=password";
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/join/{secret}", get(show).post(join))
+    Routes::new().route("/ui/join/{secret}", get(show).post(sign_up))
 }
 
 /// A network, and the ID of the invitation that it presents. Unknown links share one bucket per network, so that they
 /// cannot block invited visitors behind the same proxy.
-type Caller = (IpAddr, Option<String>);
+type AttemptKey = (IpAddr, Option<String>);
 
 /// Limits requests with unknown links, and rejected forms, which reveal whether a name is taken.
-pub(in crate::http) struct InvitationAttempts(Limiter<Caller>);
+pub(in crate::http) struct InvitationAttempts(Limiter<AttemptKey>);
 
 impl InvitationAttempts {
     pub(in crate::http) fn new(key: LimitKey) -> InvitationAttempts {
@@ -47,13 +47,13 @@ impl InvitationAttempts {
     }
 }
 
-fn caller(app: &PageContext, address: IpAddr, secret: &str) -> Caller {
-    (network(address), app.handle.view().find_invitation(secret).map(|(id, _)| id))
+fn attempt_key(app: &PageContext, address: IpAddr, secret: &str) -> AttemptKey {
+    (client_network(address), app.handle.view().find_invitation(secret).map(|(id, _)| id))
 }
 
 /// Counts an attempt. Returns the page to show instead if there were too many.
-fn rate_limit(app: &PageContext, caller: &Caller) -> Option<Response> {
-    let is_allowed = app.invitation_attempts.0.allows(caller.clone(), REFILL_MS, app.clock.now().tick);
+fn rate_limit(app: &PageContext, caller: &AttemptKey) -> Option<Response> {
+    let is_allowed = app.invitation_attempts.0.try_acquire(caller.clone(), REFILL_MS, app.clock.now().tick);
     let text = &app.text.join;
     (!is_allowed).then(|| problem_page(app, StatusCode::TOO_MANY_REQUESTS, text.too_many(), text.too_many_lead()))
 }
@@ -84,7 +84,7 @@ impl JoinPage<'_> {
     }
 }
 
-fn page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, problem: Option<(&str, String)>) -> Response {
+fn render_page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, problem: Option<(&str, String)>) -> Response {
     let (site, min_password_chars) = (app.site(), app.handle.view().min_password_chars());
     let action = site.at(&format!("{INVITATION_PATH}{secret}"));
     let status = if problem.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
@@ -92,12 +92,15 @@ fn page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, problem: Option
 }
 
 /// The page for a request that created no account.
-fn refusal(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: &InvitationFault) -> Response {
+fn refusal_page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: &InvitationFault) -> Response {
     let (link, join) = (&app.text.link, &app.text.join);
     match fault {
-        InvitationFault::Invalid(invalid) => {
-            page(app, secret, typed, Some((&invalid.field, app.text.say(&invalid.problem).into_owned())))
-        }
+        InvitationFault::Invalid(invalid) => render_page(
+            app,
+            secret,
+            typed,
+            Some((&invalid.field, app.text.localize_text(&invalid.problem).into_owned())),
+        ),
         InvitationFault::Unknown => problem_page(app, StatusCode::NOT_FOUND, link.damaged(), link.damaged_lead()),
         InvitationFault::Closed(InvitationStatus::Expired) => {
             problem_page(app, StatusCode::GONE, link.ended(), link.ended_lead())
@@ -111,7 +114,7 @@ fn refusal(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: &Invi
 }
 
 /// Removes the punctuation that some mail programs include in a link.
-fn trimmed(secret: &str) -> Zeroizing<String> {
+fn trim_link_secret(secret: &str) -> Zeroizing<String> {
     secret.trim_matches(|char: char| !char.is_ascii_alphanumeric() && !"-_".contains(char)).to_owned().into()
 }
 
@@ -121,21 +124,21 @@ async fn show(
     PathParams(secret): PathParams,
     headers: HeaderMap,
 ) -> Response {
-    let (secret, visitor) = (trimmed(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
-    let caller = caller(&app, peer.ip(), &secret);
+    let (secret, visitor) = (trim_link_secret(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
+    let caller = attempt_key(&app, peer.ip(), &secret);
     if caller.1.is_none()
         && let Some(instead) = rate_limit(&app, &caller)
     {
         return instead;
     }
-    match app.ask(visitor.actor(), ReadInvitation { secret: secret.clone() }, None).await {
-        Ok((Ok(()), _)) => page(&app, &secret, SignUpInput::default(), None),
-        Ok((Err(fault), _)) => refusal(&app, &secret, SignUpInput::default(), &fault),
+    match app.execute(visitor.actor(), ReadInvitation { secret: secret.clone() }, None).await {
+        Ok((Ok(()), _)) => render_page(&app, &secret, SignUpInput::default(), None),
+        Ok((Err(fault), _)) => refusal_page(&app, &secret, SignUpInput::default(), &fault),
         Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
 }
 
-async fn join(
+async fn sign_up(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
@@ -143,8 +146,8 @@ async fn join(
     headers: HeaderMap,
     request: Request,
 ) -> Response {
-    let (secret, visitor) = (trimmed(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
-    let caller = caller(&app, peer.ip(), &secret);
+    let (secret, visitor) = (trim_link_secret(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
+    let caller = attempt_key(&app, peer.ip(), &secret);
     if let Some(instead) = rate_limit(&app, &caller) {
         return instead;
     }
@@ -165,21 +168,21 @@ async fn join(
         password: password.clone(),
     };
     // Waiting for reachable peers shortens the time in which they can accept the same use again.
-    match app.ask(visitor.actor(), question, Some(brief_wait())).await {
+    match app.execute(visitor.actor(), question, Some(brief_wait())).await {
         Ok((Ok(user), _)) => {
             app.invitation_attempts.0.refund(&caller, REFILL_MS);
             sign_in(&app, visitor, &user, password).await
         }
         Ok((Err(InvitationFault::Invalid(invalid)), _)) if is_too_long && invalid.field == "password" => {
             let problem = app.text.join.password_too_long(MAX_PASSWORD_BYTES).plain();
-            page(&app, &secret, typed, Some(("password", problem)))
+            render_page(&app, &secret, typed, Some(("password", problem)))
         }
         Ok((Err(fault), _)) => {
             if !matches!(fault, InvitationFault::Invalid(_)) {
                 let id = UserInvitation::id_of(&secret);
-                app.note_refusal(&visitor.actor(), UseInvitation::NAME, id, &fault.to_string());
+                app.audit_refusal(&visitor.actor(), UseInvitation::NAME, id, &fault.to_string());
             }
-            refusal(&app, &secret, typed, &fault)
+            refusal_page(&app, &secret, typed, &fault)
         }
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
@@ -190,7 +193,7 @@ async fn sign_in(app: &PageContext, visitor: SignInContext<'_>, user: &str, pass
     match visitor.log_in(user, password).await {
         Ok(Ok(SignInStep::Complete(_, cookies))) => {
             let mut response = see_other(&app.site().at(FIRST_PAGE));
-            cookies.set(response.headers_mut());
+            cookies.append_to(response.headers_mut());
             response
         }
         Ok(Ok(SignInStep::NeedsSecondFactor(ticket))) => {

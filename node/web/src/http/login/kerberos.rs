@@ -16,14 +16,14 @@ use symbolon_core::login::{
 use symbolon_core::oauth::NeedsFreshSignIn;
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::View;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::ports::{AcceptError, Acceptor, VerifiedTicket};
 use symbolon_server_base::telemetry::SignInMethod;
 use zeroize::Zeroizing;
 
-use super::session::cookie_of;
+use super::session::read_session_cookie;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{continue_to, or_account, own_page, page, show, signed_in};
+use super::sign_in_pages::{continue_to, own_page, query_or_account, render_sign_in, show_sign_in, signed_in_page};
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read::brief_wait;
 use crate::http::middleware::routing::{Routes, get};
@@ -74,7 +74,7 @@ impl Negotiator {
 }
 
 /// Why a request with a token opens no session.
-enum Failure {
+enum NegotiateFailure {
     Token(TokenFault),
     /// The acceptor rejected the ticket for this reason.
     Rejected(String),
@@ -85,11 +85,11 @@ enum Failure {
     Unavailable(String),
 }
 
-impl From<ApiError> for Failure {
-    fn from(error: ApiError) -> Failure {
+impl From<ApiError> for NegotiateFailure {
+    fn from(error: ApiError) -> NegotiateFailure {
         match error.status {
-            503 => Failure::Refused(KerberosFault::NotReady),
-            _ => Failure::Unavailable(error.message),
+            503 => NegotiateFailure::Refused(KerberosFault::NotReady),
+            _ => NegotiateFailure::Unavailable(error.message),
         }
     }
 }
@@ -100,8 +100,8 @@ pub(super) async fn is_offered(app: &App, peer: SocketAddr, query: &str) -> bool
     if !app.negotiator.acceptor.as_ref().is_some_and(has_keys) || app.handle.view().kerberos_directory().is_none() {
         return false;
     }
-    let (actor, question) = (Actor::Anonymous(peer.ip().to_string()), NeedsFreshSignIn { query: query.to_owned() });
-    own_page(query).is_some() || matches!(app.ask(actor, question, None).await, Ok((false, _)))
+    let (actor, request) = (Actor::Anonymous(peer.ip().to_string()), NeedsFreshSignIn { query: query.to_owned() });
+    own_page(query).is_some() || matches!(app.execute(actor, request, None).await, Ok((false, _)))
 }
 
 /// Adds the cookie that keeps the sign-in page from undoing a sign-out.
@@ -121,19 +121,19 @@ pub(super) async fn sign_in_page(
     headers: HeaderMap,
 ) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let request = or_account(query.as_deref().unwrap_or_default());
+    let request = query_or_account(query.as_deref().unwrap_or_default());
     // A user who returns from the second factor has abandoned that sign-in, and may want another account.
     let has_signed_out = [SIGNED_OUT, TICKET_COOKIE].iter().any(|name| visitor.own_cookie(name).is_some());
-    let question = MayNegotiate { cookie: cookie_of(&app, &headers), has_signed_out };
+    let question = MayNegotiate { cookie: read_session_cookie(&app, &headers), has_signed_out };
     let is_automatic = is_offered(&app, peer.0, request).await
-        && matches!(app.ask(visitor.actor(), question, None).await, Ok((true, _)));
-    match is_automatic.then(|| token(&headers)) {
-        None | Some(Some(Err(TokenFault::NotKerberos))) => show(app, peer, RawQuery(query), headers).await,
+        && matches!(app.execute(visitor.actor(), question, None).await, Ok((true, _)));
+    match is_automatic.then(|| negotiate_token(&headers)) {
+        None | Some(Some(Err(TokenFault::NotKerberos))) => show_sign_in(app, peer, RawQuery(query), headers).await,
         Some(None) => {
-            let form = show(app, peer, RawQuery(query), headers).await;
-            if form.status() == StatusCode::OK { challenge(form) } else { form }
+            let form = show_sign_in(app, peer, RawQuery(query), headers).await;
+            if form.status() == StatusCode::OK { with_challenge(form) } else { form }
         }
-        Some(Some(token)) => respond(&app, visitor, peer, request, token).await,
+        Some(Some(token)) => handle_token(&app, visitor, peer, request, token).await,
     }
 }
 
@@ -144,27 +144,27 @@ async fn choose_kerberos(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let request = or_account(query.as_deref().unwrap_or_default());
+    let request = query_or_account(query.as_deref().unwrap_or_default());
     if !is_offered(&app, peer.0, request).await {
-        return page(&app, peer, request, "", Some(app.text.upstreams.unknown())).await;
+        return render_sign_in(&app, peer, request, "", Some(app.text.upstreams.unknown())).await;
     }
-    match token(&headers) {
+    match negotiate_token(&headers) {
         Some(token) => {
-            respond(&app, SignInContext::in_browser(&app, peer.ip(), &headers), peer, request, token).await
+            handle_token(&app, SignInContext::in_browser(&app, peer.ip(), &headers), peer, request, token).await
         }
-        None => challenge(page(&app, peer, request, "", Some(app.text.kerberos.no_ticket())).await),
+        None => with_challenge(render_sign_in(&app, peer, request, "", Some(app.text.kerberos.no_ticket())).await),
     }
 }
 
 /// The request's token. `None` if it has no `Negotiate` header.
-fn token(headers: &HeaderMap) -> Option<Result<NegotiateToken, TokenFault>> {
+fn negotiate_token(headers: &HeaderMap) -> Option<Result<NegotiateToken, TokenFault>> {
     let header = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ');
     let (_, encoded) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case(SCHEME))?;
     let bytes = STANDARD.decode(encoded.trim()).map_err(|_| TokenFault::NotKerberos);
     Some(bytes.and_then(|bytes| NegotiateToken::parse(&bytes)))
 }
 
-fn challenge(mut form: Response) -> Response {
+fn with_challenge(mut form: Response) -> Response {
     *form.status_mut() = StatusCode::UNAUTHORIZED;
     form.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(SCHEME));
     form.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -172,7 +172,7 @@ fn challenge(mut form: Response) -> Response {
 }
 
 /// Signs the user in, or shows the form without a challenge, so that the browser does not try again.
-async fn respond(
+async fn handle_token(
     app: &PageContext,
     visitor: SignInContext<'_>,
     peer: ConnectInfo<SocketAddr>,
@@ -181,78 +181,83 @@ async fn respond(
 ) -> Response {
     let mut subject = String::new();
     let signed_in = async {
-        let token = token.map_err(Failure::Token)?;
+        let token = token.map_err(NegotiateFailure::Token)?;
         let VerifiedTicket { principal, output } = verify(visitor, &token).await?;
-        let question = LogInWithKerberos { principal, authenticator: token.authenticator() };
+        let question = LogInWithKerberos { principal, authenticator: token.authenticator_hash() };
         subject = question.subject();
         let mut response = continue_after(app, visitor, request, log_in(visitor, question).await?).await?;
-        let reply = Some(token.reply(&output)).filter(|reply| !reply.is_empty());
+        let reply = Some(token.response_token(&output)).filter(|reply| !reply.is_empty());
         let reply = reply.and_then(|reply| HeaderValue::try_from([SCHEME, &STANDARD.encode(reply)].join(" ")).ok());
         response.headers_mut().extend(reply.map(|reply| (WWW_AUTHENTICATE, reply)));
         if visitor.own_cookie(SIGNED_OUT).is_some() {
             response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(SIGNED_OUT), "", "Lax", 0));
         }
-        Ok::<_, Failure>(response)
+        Ok::<_, NegotiateFailure>(response)
     };
     let failure = match signed_in.await {
         Ok(response) => return response,
         Err(failure) => failure,
     };
-    app.meters.sign_in(SignInMethod::Kerberos, failure.outcome());
-    if let Some(reason) = failure.reason() {
-        app.note_refusal(&visitor.actor(), LogInWithKerberos::NAME, subject, &reason);
+    app.meters.sign_in(SignInMethod::Kerberos, failure.metric_label());
+    if let Some(reason) = failure.audit_reason() {
+        app.audit_refusal(&visitor.actor(), LogInWithKerberos::NAME, subject, &reason);
     }
     let text = &app.text.kerberos;
     let problem = match failure {
-        Failure::Refused(fault @ KerberosFault::NotReady) => return unavailable_page(app, &fault.to_string()),
-        Failure::Token(TokenFault::NotKerberos) => text.no_ticket(),
-        Failure::Token(TokenFault::TooLarge) => text.too_large(),
-        Failure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => text.no_user(),
-        Failure::Refused(KerberosFault::Disabled) => app.text.upstreams.disabled(),
-        Failure::Refused(KerberosFault::Ended) => app.text.upstreams.ended(),
+        NegotiateFailure::Refused(fault @ KerberosFault::NotReady) => {
+            return unavailable_page(app, &fault.to_string());
+        }
+        NegotiateFailure::Token(TokenFault::NotKerberos) => text.no_ticket(),
+        NegotiateFailure::Token(TokenFault::TooLarge) => text.too_large(),
+        NegotiateFailure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => text.no_user(),
+        NegotiateFailure::Refused(KerberosFault::Disabled) => app.text.upstreams.disabled(),
+        NegotiateFailure::Refused(KerberosFault::Ended) => app.text.upstreams.ended(),
         // Local users need the form during an outage, too.
-        Failure::Refused(KerberosFault::DirectorySilent) => text.no_directory(),
-        Failure::Refused(KerberosFault::Off | KerberosFault::Replayed) => text.rejected(),
-        Failure::Rejected(_) | Failure::Unavailable(_) => text.rejected(),
-        Failure::RateLimited => text.too_many(),
-        Failure::MustEnroll => text.must_enroll(),
+        NegotiateFailure::Refused(KerberosFault::DirectorySilent) => text.no_directory(),
+        NegotiateFailure::Refused(KerberosFault::Off | KerberosFault::Replayed) => text.rejected(),
+        NegotiateFailure::Rejected(_) | NegotiateFailure::Unavailable(_) => text.rejected(),
+        NegotiateFailure::RateLimited => text.too_many(),
+        NegotiateFailure::MustEnroll => text.must_enroll(),
     };
-    page(app, peer, request, "", Some(problem)).await
+    render_sign_in(app, peer, request, "", Some(problem)).await
 }
 
 /// Passes the token to the acceptor, unless too many from this address were invalid.
-async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, Failure> {
+async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, NegotiateFailure> {
     let (app, Negotiator { acceptor, failures, .. }) = (visitor.app, &visitor.app.negotiator);
-    let acceptor = acceptor.as_ref().ok_or(Failure::Refused(KerberosFault::Off))?;
-    let (address, refill_ms) = (app.callers.are_known().then(|| network(visitor.address)), REFILL_MS * app.nodes());
-    if address.is_some_and(|address| !failures.allows(address, refill_ms, app.clock.now().tick)) {
-        return Err(Failure::RateLimited);
+    let acceptor = acceptor.as_ref().ok_or(NegotiateFailure::Refused(KerberosFault::Off))?;
+    let (address, refill_ms) =
+        (app.callers.sees_real_addresses().then(|| client_network(visitor.address)), REFILL_MS * app.node_count());
+    if address.is_some_and(|address| !failures.try_acquire(address, refill_ms, app.clock.now().tick)) {
+        return Err(NegotiateFailure::RateLimited);
     }
     let verified = match acceptor.verify(token.for_acceptor()).await {
-        Err(AcceptError::Rejected(problem)) => return Err(Failure::Rejected(problem)),
-        Err(AcceptError::Unavailable(problem)) => Err(Failure::Unavailable(problem)),
+        Err(AcceptError::Rejected(problem)) => return Err(NegotiateFailure::Rejected(problem)),
+        Err(AcceptError::Unavailable(problem)) => Err(NegotiateFailure::Unavailable(problem)),
         Ok(ticket) => Ok(ticket),
     };
     address.iter().for_each(|address| failures.refund(address, refill_ms));
     verified
 }
 
-async fn log_in(visitor: SignInContext<'_>, question: LogInWithKerberos) -> Result<SignInStep, Failure> {
-    let (app, principal) = (visitor.app, question.principal.to_lowercase());
-    let (sign_ins, refill_ms) = (&app.negotiator.sign_ins, REFILL_MS * app.nodes());
-    if !sign_ins.allows(principal.clone(), refill_ms, app.clock.now().tick) {
-        return Err(Failure::RateLimited);
+async fn log_in(visitor: SignInContext<'_>, request: LogInWithKerberos) -> Result<SignInStep, NegotiateFailure> {
+    let (app, principal) = (visitor.app, request.principal.to_lowercase());
+    let (sign_ins, refill_ms) = (&app.negotiator.sign_ins, REFILL_MS * app.node_count());
+    if !sign_ins.try_acquire(principal.clone(), refill_ms, app.clock.now().tick) {
+        return Err(NegotiateFailure::RateLimited);
     }
     // The authenticator's use is replicated before the user is signed in.
-    match app.ask(visitor.actor(), question, Some(brief_wait())).await.map_err(ApiError::from)?.0 {
-        Ok(FirstFactorResult::In(logged_in)) => Ok(visitor.complete(logged_in, LogInWithKerberos::NAME).await?),
+    match app.execute(visitor.actor(), request, Some(brief_wait())).await.map_err(ApiError::from)?.0 {
+        Ok(FirstFactorResult::In(logged_in)) => {
+            Ok(visitor.complete_sign_in(logged_in, LogInWithKerberos::NAME).await?)
+        }
         Ok(FirstFactorResult::Half(ticket)) => Ok(SignInStep::NeedsSecondFactor(ticket.0)),
         Err(fault) => {
             if fault == KerberosFault::Replayed {
                 // An attacker with a captured header must not exhaust the user's allowance.
                 sign_ins.refund(&principal, refill_ms);
             }
-            Err(Failure::Refused(fault))
+            Err(NegotiateFailure::Refused(fault))
         }
     }
 }
@@ -263,7 +268,7 @@ async fn continue_after(
     visitor: SignInContext<'_>,
     request: &str,
     step: SignInStep,
-) -> Result<Response, Failure> {
+) -> Result<Response, NegotiateFailure> {
     let step = match step {
         SignInStep::NeedsSecondFactor(ticket) if own_page(request).is_none() => visitor
             .try_trusted_browser(request, ticket.clone())
@@ -272,11 +277,11 @@ async fn continue_after(
         step => step,
     };
     let ticket: Zeroizing<String> = match step {
-        SignInStep::Complete(session, cookies) => return Ok(signed_in(app, request, session, cookies).await),
+        SignInStep::Complete(session, cookies) => return Ok(signed_in_page(app, request, session, cookies).await),
         SignInStep::NeedsSecondFactor(ticket) => ticket,
     };
     // Any other ticket is for an enrollment.
-    visitor.read_ticket(ticket.clone()).await?.map_err(|_| Failure::MustEnroll)?;
+    visitor.read_ticket(ticket.clone()).await?.map_err(|_| NegotiateFailure::MustEnroll)?;
     // Browsers omit the `Strict` cookie on a redirect that began at an app's site, so a page continues instead.
     let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
     let mut response = continue_to(app, app.text.common.one_moment(), next);
@@ -285,36 +290,41 @@ async fn continue_after(
     Ok(response)
 }
 
-impl Failure {
+impl NegotiateFailure {
     /// The metric label.
-    fn outcome(&self) -> &'static str {
+    fn metric_label(&self) -> &'static str {
         match self {
-            Failure::Token(TokenFault::NotKerberos) => "no_ticket",
-            Failure::Token(TokenFault::TooLarge) | Failure::Rejected(_) => "bad_ticket",
-            Failure::Refused(KerberosFault::Replayed) => "replayed",
-            Failure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => "stranger",
-            Failure::Refused(KerberosFault::Disabled) => "disabled",
-            Failure::Refused(KerberosFault::Ended) => "account_ended",
-            Failure::Refused(KerberosFault::DirectorySilent) => "directory_silent",
-            Failure::Refused(KerberosFault::Off | KerberosFault::NotReady) | Failure::Unavailable(_) => "unavailable",
-            Failure::RateLimited => "too_many_guesses",
-            Failure::MustEnroll => "enrollment_required",
+            NegotiateFailure::Token(TokenFault::NotKerberos) => "no_ticket",
+            NegotiateFailure::Token(TokenFault::TooLarge) | NegotiateFailure::Rejected(_) => "bad_ticket",
+            NegotiateFailure::Refused(KerberosFault::Replayed) => "replayed",
+            NegotiateFailure::Refused(KerberosFault::OtherRealm | KerberosFault::NoUser) => "stranger",
+            NegotiateFailure::Refused(KerberosFault::Disabled) => "disabled",
+            NegotiateFailure::Refused(KerberosFault::Ended) => "account_ended",
+            NegotiateFailure::Refused(KerberosFault::DirectorySilent) => "directory_silent",
+            NegotiateFailure::Refused(KerberosFault::Off | KerberosFault::NotReady)
+            | NegotiateFailure::Unavailable(_) => "unavailable",
+            NegotiateFailure::RateLimited => "too_many_guesses",
+            NegotiateFailure::MustEnroll => "enrollment_required",
         }
     }
 
     /// The reason in the audit log. A browser without a ticket leaves no entry.
-    fn reason(&self) -> Option<String> {
+    fn audit_reason(&self) -> Option<String> {
         Some(match self {
-            Failure::Token(TokenFault::NotKerberos) => return None,
-            Failure::Token(TokenFault::TooLarge) => "the Kerberos ticket exceeds the size limit".to_owned(),
-            Failure::Rejected(problem) | Failure::Unavailable(problem) => {
+            NegotiateFailure::Token(TokenFault::NotKerberos) => return None,
+            NegotiateFailure::Token(TokenFault::TooLarge) => "the Kerberos ticket exceeds the size limit".to_owned(),
+            NegotiateFailure::Rejected(problem) | NegotiateFailure::Unavailable(problem) => {
                 // The library's messages quote names from the token.
                 let problem: String = problem.chars().filter(|letter| !letter.is_control()).take(400).collect();
                 format!("the Kerberos ticket could not be verified: {problem}")
             }
-            Failure::Refused(fault) => fault.to_string(),
-            Failure::RateLimited => "too many Kerberos tickets for this user or from this IP address".to_owned(),
-            Failure::MustEnroll => "the user must set up a second factor, which Kerberos does not allow".to_owned(),
+            NegotiateFailure::Refused(fault) => fault.to_string(),
+            NegotiateFailure::RateLimited => {
+                "too many Kerberos tickets for this user or from this IP address".to_owned()
+            }
+            NegotiateFailure::MustEnroll => {
+                "the user must set up a second factor, which Kerberos does not allow".to_owned()
+            }
         })
     }
 }

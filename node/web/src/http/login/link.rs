@@ -1,5 +1,5 @@
-//! The pages behind invitations and password-reset links. Opening a link does not use it up, because programs that scan e-mails open each link, some
-//! of them twice. The hidden value of the link moves into a cookie, so that the page's address does not have it.
+//! The pages behind invitation and password reset links. Opening a link does not consume it, because email scanners
+//! open each link, some of them twice. The link's token moves into a cookie, so that it is not in the page's URL.
 
 mod cookies;
 
@@ -21,9 +21,9 @@ use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_server_base::telemetry::SignInMethod;
 use zeroize::Zeroizing;
 
-use self::cookies::{OpenedLinks, id_of, is_link, is_link_char};
+use self::cookies::{OpenedLinks, is_link_char, is_link_token, link_id};
 use super::pending::{self, ReturnTarget};
-use super::session::{SameOrigin, cookie_of};
+use super::session::{SameOrigin, read_session_cookie};
 use super::sign_in::{SignInContext, SignInStep};
 use super::sign_in_pages::{continue_to, retry_page};
 use super::{second_factor, shown_user};
@@ -58,7 +58,7 @@ struct LinkPage<'a> {
     link_id: String,
     /// The login name.
     user: &'a str,
-    /// The given name, or another name of the person.
+    /// The given name, or another name of the user.
     name: &'a str,
     /// Whether the link is an invitation.
     is_new: bool,
@@ -67,7 +67,7 @@ struct LinkPage<'a> {
 }
 
 /// The holder of a valid link, who has presented a second factor if they have one.
-struct LinkHolder<'a> {
+struct LinkUser<'a> {
     app: &'a PageContext,
     visitor: SignInContext<'a>,
     links: OpenedLinks,
@@ -76,26 +76,26 @@ struct LinkHolder<'a> {
     opened: LinkInfo,
 }
 
-/// Moves the hidden value of the link into a cookie.
+/// Moves the link's token into a cookie.
 async fn open_link(app: PageContext, PathParams(value): PathParams, headers: HeaderMap) -> Response {
     // Some mail programs take the full stop or the bracket behind an address for a part of it.
     let value = value.trim_matches(|char| !is_link_char(char));
-    if !is_link(value) {
+    if !is_link_token(value) {
         return invalid_link_page(&app, &LinkFault::Damaged);
     }
     let mut response = see_other(&app.site().at(PAGE));
-    OpenedLinks::read(&app, &headers).put_first(&app, value, response.headers_mut());
+    OpenedLinks::read(&app, &headers).set_latest(&app, value, response.headers_mut());
     response
 }
 
-impl<'a> LinkHolder<'a> {
-    /// Reads the link that a form names, or the latest link if there is no form. People with a second factor are sent
+impl<'a> LinkUser<'a> {
+    /// Reads the link that a form names, or the latest link if there is no form. Users with a second factor are sent
     /// to present it first, and come back.
     async fn find(
         app: &'a PageContext,
         visitor: SignInContext<'a>,
         form: Option<&FormFields>,
-    ) -> Result<LinkHolder<'a>, Response> {
+    ) -> Result<LinkUser<'a>, Response> {
         let links = OpenedLinks::read(app, visitor.headers);
         let id = form.and_then(|form| form.get(LINK_FIELD));
         // Pages from older builds name at most their user. A form that names neither may belong to any open link.
@@ -110,40 +110,42 @@ impl<'a> LinkHolder<'a> {
                 app.text.link.missing_lead(),
             ));
         };
-        let session = match cookie_of(app, visitor.headers) {
-            Some(cookie) => app.ask(visitor.actor(), OpenLinkSession(OpenSession { cookie }), None).await.ok(),
+        let session = match read_session_cookie(app, visitor.headers) {
+            Some(cookie) => app.execute(visitor.actor(), OpenLinkSession(OpenSession { cookie }), None).await.ok(),
             None => None,
         };
         let session = session.and_then(|(opened, _)| opened.ok());
-        let question = ReadLink { link: link.clone(), session: session.clone() };
-        let opened = match app.ask(visitor.actor(), question, None).await {
+        let request = ReadLink { link: link.clone(), session: session.clone() };
+        let opened = match app.execute(visitor.actor(), request, None).await {
             Ok((Ok(opened), _)) => opened,
-            Ok((Err(fault), _)) => return Err(refuse(app, visitor.actor(), &link, &fault).await),
+            Ok((Err(fault), _)) => return Err(reject_link(app, visitor.actor(), &link, &fault).await),
             Err(unavailable) => return Err(retry_page(app, &unavailable.to_string())),
         };
-        if let Some(refusal) = shown_user::refusal(app, shown, &opened.user) {
+        if let Some(refusal) = shown_user::mismatch_page(app, shown, &opened.user) {
             return Err(refusal);
         }
-        let holder = LinkHolder { app, visitor, links, link, session, opened };
+        let holder = LinkUser { app, visitor, links, link, session, opened };
         match &holder.opened.ticket {
-            Some(ticket) => Err(holder.come_back(second_factor::begin(app, &format!("to={PAGE}"), &ticket.0, false))),
+            Some(ticket) => {
+                Err(holder.resume_after_redirect(second_factor::begin(app, &format!("to={PAGE}"), &ticket.0, false)))
+            }
             None => Ok(holder),
         }
     }
 
-    /// Like [`LinkHolder::find`], for a request of the page's script.
-    async fn of_script(
+    /// Like [`LinkUser::find`], for a request of the page's script.
+    async fn from_script_request(
         app: &'a PageContext,
         visitor: SignInContext<'a>,
         query: Option<String>,
-    ) -> Result<LinkHolder<'a>, ApiError> {
+    ) -> Result<LinkUser<'a>, ApiError> {
         let fields = FormFields::parse(query.unwrap_or_default().as_bytes())?;
-        LinkHolder::find(app, visitor, Some(&fields)).await.map_err(|_| LinkFault::Void.into())
+        LinkUser::find(app, visitor, Some(&fields)).await.map_err(|_| LinkFault::Void.into())
     }
 
     /// Makes this link the one that the page shows when the browser returns from a redirect.
-    fn come_back(&self, mut redirect: Response) -> Response {
-        self.links.put_first(self.app, &self.link, redirect.headers_mut());
+    fn resume_after_redirect(&self, mut redirect: Response) -> Response {
+        self.links.set_latest(self.app, &self.link, redirect.headers_mut());
         redirect
     }
 
@@ -155,7 +157,7 @@ impl<'a> LinkHolder<'a> {
         });
         let page = LinkPage {
             site: self.app.site(),
-            link_id: id_of(&self.link),
+            link_id: link_id(&self.link),
             user,
             name: name.unwrap_or(view.user_name(user)),
             is_new: self.opened.purpose == LinkPurpose::Invitation,
@@ -165,46 +167,46 @@ impl<'a> LinkHolder<'a> {
         if page.problem.is_some() { reject_form(&page) } else { render(&page) }
     }
 
-    /// Uses the link up. That ends all sessions of its user, so the answer has a new one.
-    async fn redeem<Q>(&self, question: Q, next: NextResponse) -> Result<Response, ApiError>
+    /// Consumes the link. That ends all sessions of its user, so the response starts a new one.
+    async fn redeem<Q>(&self, request: Q, next: NextResponse) -> Result<Response, ApiError>
     where
         Q: Question<Answer = Result<Session, LinkFault>>,
     {
         let (app, user) = (self.app, &self.opened.user);
-        let (answer, receipt) = app.ask(self.visitor.actor(), question, Some(brief_wait())).await?;
+        let (answer, receipt) = app.execute(self.visitor.actor(), request, Some(brief_wait())).await?;
         let session = match answer {
             Ok(session) => session,
             Err(fault) => {
-                app.note_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
+                app.audit_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
                 let refused = ApiError::from(fault);
                 app.meters.sign_in(SignInMethod::Link, refused.error);
                 return Err(refused);
             }
         };
         app.notify_user_logout(user);
-        let logged_in = app.ask(self.visitor.actor(), ReissueSession { session, receipt }, None).await?.0?;
+        let logged_in = app.execute(self.visitor.actor(), ReissueSession { session, receipt }, None).await?.0?;
         if !logged_in.session.meets_policy(&app.handle.view()) {
             return self.continue_with_enrolment(logged_in.session).await;
         }
-        let SignInStep::Complete(session, cookies) = self.visitor.complete(logged_in, Q::NAME).await? else {
+        let SignInStep::Complete(session, cookies) = self.visitor.complete_sign_in(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
         };
-        let mut response = next(app, pending::resume(self.visitor, session, self.opened.app.clone()).await);
-        cookies.set(response.headers_mut());
+        let mut response = next(app, pending::resume_target(self.visitor, session, self.opened.app.clone()).await);
+        cookies.append_to(response.headers_mut());
         self.links.remove(app, &self.link, response.headers_mut());
-        Ok(pending::forget(app, self.visitor.headers, response))
+        Ok(pending::clear_request(app, self.visitor.headers, response))
     }
 
     /// Leads a user who has just set their password to the second factor that a policy requires.
     async fn continue_with_enrolment(&self, session: Session) -> Result<Response, ApiError> {
         let app = self.app;
-        let query = match (pending::request(self.visitor), self.opened.purpose) {
+        let query = match (pending::stored_request(self.visitor), self.opened.purpose) {
             (Some(request), _) => request,
             (None, LinkPurpose::Invitation) => "to=/ui/my-apps".to_owned(),
             (None, LinkPurpose::Reset) => "to=/ui/account".to_owned(),
         };
         let question = DemandSecondFactor { session, is_permitted: self.opened.permits_enrolment };
-        let ticket = app.ask(self.visitor.actor(), question, None).await?.0?;
+        let ticket = app.execute(self.visitor.actor(), question, None).await?.0?;
         let mut response = second_factor::begin(app, &query, &ticket.0, false);
         self.links.remove(app, &self.link, response.headers_mut());
         Ok(response)
@@ -221,11 +223,11 @@ fn request_address(app: &PageContext, onward: Option<ReturnTarget>) -> Option<St
 }
 
 /// Records an attempt to open an expired or invalidated link, and returns the page that explains the refusal.
-pub(in crate::http) async fn refuse(app: &PageContext, actor: Actor, link: &str, fault: &LinkFault) -> Response {
+pub(in crate::http) async fn reject_link(app: &PageContext, actor: Actor, link: &str, fault: &LinkFault) -> Response {
     if matches!(fault, LinkFault::Ended | LinkFault::Void) {
-        let question = ReadLinkOwner { link: Zeroizing::new(link.to_owned()) };
-        if let Ok((Ok(user), _)) = app.ask(actor.clone(), question, None).await {
-            app.note_refusal(&actor, UseLink::NAME, user, &fault.to_string());
+        let request = ReadLinkOwner { link: Zeroizing::new(link.to_owned()) };
+        if let Ok((Ok(user), _)) = app.execute(actor.clone(), request, None).await {
+            app.audit_refusal(&actor, UseLink::NAME, user, &fault.to_string());
         }
     }
     invalid_link_page(app, fault)
@@ -248,7 +250,7 @@ fn invalid_link_page(app: &PageContext, fault: &LinkFault) -> Response {
 
 async fn show(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    match LinkHolder::find(&app, visitor, None).await {
+    match LinkUser::find(&app, visitor, None).await {
         Ok(holder) => holder.page(None),
         Err(instead) => instead,
     }
@@ -264,8 +266,8 @@ async fn set_password(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let holder = LinkHolder::find(&app, visitor, Some(&form)).await?;
-    let refused = || holder.page(Some(new_password::refusal(&app, &holder.opened.user, &password)));
+    let holder = LinkUser::find(&app, visitor, Some(&form)).await?;
+    let refused = || holder.page(Some(new_password::rejection_message(&app, &holder.opened.user, &password)));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
@@ -282,7 +284,7 @@ async fn set_password(
             "invalid" => refused(),
             "link_void" => invalid_link_page(&app, &LinkFault::Void),
             // The second factor was presented too long ago.
-            "sign_in_again" => holder.come_back(see_other(&app.site().at(PAGE))),
+            "sign_in_again" => holder.resume_after_redirect(see_other(&app.site().at(PAGE))),
             _ => unavailable_page(&app, &error.message),
         }
     })
@@ -297,9 +299,9 @@ async fn passkey_options(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let LinkHolder { link, session, opened, .. } = LinkHolder::of_script(&app, visitor, query).await?;
-    let question = NewPasskeyByLink { link, session, user: opened.user };
-    let options = app.ask(visitor.actor(), question, None).await?.0?;
+    let LinkUser { link, session, opened, .. } = LinkUser::from_script_request(&app, visitor, query).await?;
+    let request = NewPasskeyByLink { link, session, user: opened.user };
+    let options = app.execute(visitor.actor(), request, None).await?.0?;
     let mut response = axum::Json(options).into_response();
     no_store(response.headers_mut());
     Ok(response)
@@ -314,16 +316,16 @@ async fn register_passkey(
     Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let holder = LinkHolder::of_script(&app, visitor, query).await?;
+    let holder = LinkUser::from_script_request(&app, visitor, query).await?;
     let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
-    let question = AddPasskeyByLink { link, user, session, name, answer: credential };
+    let request = AddPasskeyByLink { link, user, session, name, answer: credential };
     let next: NextResponse = |app, onward| {
         let next = request_address(app, onward).unwrap_or_else(|| app.site().at("/ui/my-apps?done=passkey"));
         let mut response = axum::Json(json!({ "next": next })).into_response();
         no_store(response.headers_mut());
         response
     };
-    holder.redeem(question, next).await
+    holder.redeem(request, next).await
 }
 
 impl From<LinkFault> for ApiError {
@@ -333,7 +335,7 @@ impl From<LinkFault> for ApiError {
                 ApiError::new(410, "link_void", fault.to_string())
             }
             LinkFault::SecondFactorFirst => AccountFault::SignInAgain.into(),
-            LinkFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            LinkFault::NotReady => ApiError::new(503, "unavailable", fault.to_string()).retryable(),
             LinkFault::Account(fault) => fault.into(),
         }
     }

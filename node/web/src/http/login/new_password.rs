@@ -1,6 +1,6 @@
 //! Explains on a page why a new password was refused.
 
-use symbolon_core::login::Weakness;
+use symbolon_core::login::PasswordWeakness;
 use symbolon_core::state::Profile;
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 
@@ -8,7 +8,7 @@ use crate::http::pages::PageContext;
 use crate::i18n::{SafeHtml, Texts};
 
 /// The reason why `user` cannot choose `password`. Unless it is too easy to guess, the text states the length limits.
-pub(in crate::http) fn refusal<'a>(app: &'a PageContext, user: &str, password: &str) -> SafeHtml<'a> {
+pub(in crate::http) fn rejection_message<'a>(app: &'a PageContext, user: &str, password: &str) -> SafeHtml<'a> {
     let (view, empty) = (app.handle.view(), Profile::default());
     let profile = view.user(user).map_or(&empty, |user| user.profile);
     let weakness = view.check_new_password(user, profile, password).err();
@@ -17,11 +17,11 @@ pub(in crate::http) fn refusal<'a>(app: &'a PageContext, user: &str, password: &
 }
 
 /// The text for a password that is long enough, but easy to guess.
-pub(in crate::http) fn easy_to_guess(text: &Texts, weakness: Weakness) -> Option<SafeHtml<'_>> {
+pub(in crate::http) fn easy_to_guess(text: &Texts, weakness: PasswordWeakness) -> Option<SafeHtml<'_>> {
     match weakness {
-        Weakness::Short(_) => None,
-        Weakness::Personal => Some(text.password.personal()),
-        Weakness::Common => Some(text.password.common()),
-        Weakness::Repetitive => Some(text.password.repetitive()),
+        PasswordWeakness::Short(_) => None,
+        PasswordWeakness::Personal => Some(text.password.personal()),
+        PasswordWeakness::Common => Some(text.password.common()),
+        PasswordWeakness::Repetitive => Some(text.password.repetitive()),
     }
 }

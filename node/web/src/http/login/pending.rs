@@ -1,5 +1,5 @@
-//! The way back to an app for a user who interrupts signing in to open an invitation or reset link. A cookie keeps the
-//! app's request, because the app accepts a response only in the browser that it sent here.
+//! Resumes an app's authorization request after the user interrupts signing in to open an invitation or reset link. A
+//! cookie stores the request, because the app accepts a response only in the browser that it sent here.
 //!
 //! Nothing in the cookie is trusted. It leads either to the authorization endpoint, which validates the request, or to
 //! the start URL of an app that an administrator registered.
@@ -45,7 +45,7 @@ pub(in crate::http) struct AppLink {
 }
 
 impl ReturnTarget {
-    /// Reads [`ReturnTarget::query`].
+    /// Reads [`ReturnTarget::to_query`].
     pub(in crate::http) fn parse(query: &str) -> Option<ReturnTarget> {
         let fields = FormFields::parse(query.as_bytes()).ok()?;
         match fields.get("client_id") {
@@ -55,7 +55,7 @@ impl ReturnTarget {
     }
 
     /// The query string that passes this destination on to another page.
-    pub(in crate::http) fn query(&self) -> String {
+    pub(in crate::http) fn to_query(&self) -> String {
         match self {
             ReturnTarget::Request(request) => request.clone(),
             ReturnTarget::App(id) => format!("app={}", uri::encode(id)),
@@ -63,10 +63,10 @@ impl ReturnTarget {
     }
 
     /// `None` if the app no longer exists, or has no start URL that can be offered to this user.
-    pub(in crate::http) fn link(&self, site: &Site, view: &View, user: &str) -> Option<AppLink> {
+    pub(in crate::http) fn app_link(&self, site: &Site, view: &View, user: &str) -> Option<AppLink> {
         match self {
             ReturnTarget::Request(request) => {
-                let client = view.get::<Client>(&client_of(request)?)?;
+                let client = view.get::<Client>(&client_id_from_query(request)?)?;
                 Some(AppLink { name: client.name.clone(), address: site.at(&format!("/authorize?{request}")) })
             }
             ReturnTarget::App(id) => {
@@ -81,18 +81,18 @@ impl ReturnTarget {
 }
 
 /// The client ID in the query of an authorization request.
-pub(in crate::http) fn client_of(request: &str) -> Option<String> {
+pub(in crate::http) fn client_id_from_query(request: &str) -> Option<String> {
     FormFields::parse(request.as_bytes()).ok()?.get("client_id").map(str::to_owned)
 }
 
 /// Redirects to the sign-in page for an app's request, and remembers the request.
 pub(in crate::http) fn sign_in_first(app: &PageContext, request: &str) -> Response {
-    remember(app, request, see_other(&format!("{}/ui/sign-in?{request}", app.site().root)))
+    store_request(app, request, see_other(&format!("{}/ui/sign-in?{request}", app.site().root)))
 }
 
 /// Adds the cookie to a response, if the request names an app. Of a request that is too long, only the app is kept.
-pub(in crate::http) fn remember(app: &App, request: &str, mut response: Response) -> Response {
-    let Some(id) = client_of(request).filter(|id| app.handle.view().get::<Client>(id).is_some()) else {
+pub(in crate::http) fn store_request(app: &App, request: &str, mut response: Response) -> Response {
+    let Some(id) = client_id_from_query(request).filter(|id| app.handle.view().get::<Client>(id).is_some()) else {
         return response;
     };
     let (since_s, kept) = match request.len() <= MAX_REQUEST_BYTES {
@@ -107,7 +107,7 @@ pub(in crate::http) fn remember(app: &App, request: &str, mut response: Response
 }
 
 /// Deletes the cookie with a response, if the browser has it.
-pub(in crate::http) fn forget(app: &App, headers: &HeaderMap, mut response: Response) -> Response {
+pub(in crate::http) fn clear_request(app: &App, headers: &HeaderMap, mut response: Response) -> Response {
     if app.read_cookie(headers, COOKIE).is_some() {
         response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), "", "Lax", 0));
     }
@@ -115,7 +115,7 @@ pub(in crate::http) fn forget(app: &App, headers: &HeaderMap, mut response: Resp
 }
 
 /// Where the user of a session that a link has just opened continues. `linked` is the app that the link records.
-pub(in crate::http) async fn resume(
+pub(in crate::http) async fn resume_target(
     visitor: SignInContext<'_>,
     session: Session,
     linked: Option<String>,
@@ -123,15 +123,15 @@ pub(in crate::http) async fn resume(
     let pending = visitor.own_cookie(COOKIE).and_then(|cookie| read(&cookie));
     if let Some((since_s, request)) = &pending
         && visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)
-        && let Some(confirmed) = confirm(visitor, request, session).await
+        && let Some(confirmed) = add_sign_in_proof(visitor, request, session).await
     {
         return Some(ReturnTarget::Request(confirmed));
     }
-    linked.or_else(|| client_of(&pending?.1)).map(ReturnTarget::App)
+    linked.or_else(|| client_id_from_query(&pending?.1)).map(ReturnTarget::App)
 }
 
 /// The query of the app's request that this browser has interrupted, unless it has expired.
-pub(in crate::http) fn request(visitor: SignInContext<'_>) -> Option<String> {
+pub(in crate::http) fn stored_request(visitor: SignInContext<'_>) -> Option<String> {
     let (since_s, request) = read(&visitor.own_cookie(COOKIE)?)?;
     (visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)).then_some(request)
 }
@@ -145,9 +145,9 @@ fn read(cookie: &str) -> Option<(u64, String)> {
 
 /// The request with the proof that the user has just signed in, which `prompt=login` and `max_age` require. `None` if
 /// the request is no longer valid.
-async fn confirm(visitor: SignInContext<'_>, request: &str, session: Session) -> Option<String> {
-    let (answer, _) = visitor.app.ask(visitor.actor(), Authorize::new(request, None), None).await.ok()?;
+async fn add_sign_in_proof(visitor: SignInContext<'_>, request: &str, session: Session) -> Option<String> {
+    let (answer, _) = visitor.app.execute(visitor.actor(), Authorize::new(request, None), None).await.ok()?;
     let Authorization::SignIn { .. } = answer else { return None };
     let question = ConfirmSignIn { query: request.to_owned(), session };
-    visitor.app.ask(visitor.actor(), question, None).await.ok()?.0
+    visitor.app.execute(visitor.actor(), question, None).await.ok()?.0
 }

@@ -9,7 +9,7 @@ use symbolon_core::login::{DirectoryUser, Recheck, RecheckOutcome, RecheckUser};
 use symbolon_core::request::{Actor, DirectoryQuery, DirectoryResponse};
 use symbolon_core::state::{Activity, MergedSection, SectionName};
 use symbolon_server_base::ports::Directory;
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use tokio::sync::{Semaphore, watch};
 
 use crate::http::{App, Responder};
@@ -27,17 +27,17 @@ const SETTINGS_POLL: Duration = Duration::from_secs(2);
 type DirectorySection = Option<Arc<MergedSection>>;
 
 /// The rechecks of one node.
-pub(in crate::http) struct Rechecks {
+pub(in crate::http) struct RecheckState {
     /// Locked while a recheck runs.
     running: tokio::sync::Mutex<()>,
     pub(in crate::http) requests: Arc<Semaphore>,
     latest: Mutex<RecheckResult>,
 }
 
-impl Rechecks {
-    pub(in crate::http) fn new() -> Rechecks {
+impl RecheckState {
+    pub(in crate::http) fn new() -> RecheckState {
         let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
-        Rechecks { running: Default::default(), requests, latest: Mutex::default() }
+        RecheckState { running: Default::default(), requests, latest: Mutex::default() }
     }
 
     /// The alarms of the latest recheck. They are public, so they name no server, user or group.
@@ -68,7 +68,7 @@ impl Rechecks {
     }
 
     /// Logs a result, and keeps it for the alarms. A problem that persists is logged once.
-    fn record(&self, result: &RecheckResult) {
+    fn record_result(&self, result: &RecheckResult) {
         let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
         let RecheckResult { checked, missing, revoked, updated, .. } = *result;
         if result.stopped && (!latest.stopped || latest.missing != missing) {
@@ -104,7 +104,7 @@ impl Rechecks {
 
 impl App {
     /// Rechecks all directory users. `None` if this node has no directory, or is not ready.
-    pub(in crate::http) async fn recheck(
+    pub(in crate::http) async fn recheck_directory(
         self: &Arc<App>,
         caller: Principal,
         accepted: usize,
@@ -134,7 +134,7 @@ impl App {
         if let Err(problem) = self.recheck_each(&*directory, &section, caller, plan.users, &mut result).await {
             result.problem.get_or_insert(problem);
         }
-        self.rechecks.record(&result);
+        self.rechecks.record_result(&result);
         Some(result)
     }
 
@@ -154,13 +154,13 @@ impl App {
         let Some(interval) = interval else { return changed.await };
         tokio::pin!(changed);
         loop {
-            let pause = Recheck::pause(&self.handle.view(), self.now(), interval);
+            let pause = Recheck::time_until_next(&self.handle.view(), self.now(), interval);
             tokio::select! {
                 biased;
                 () = &mut changed => return,
                 () = tokio::time::sleep(pause) => {}
             }
-            self.recheck(Actor::Operator.into(), 0).await;
+            self.recheck_directory(Actor::Operator.into(), 0).await;
         }
     }
 
@@ -191,7 +191,7 @@ impl App {
                 break;
             }
             let step = RecheckOnBehalfOf(caller.clone(), RecheckUser { user, answer });
-            let decided = self.ask(caller.actor(), step, None).await;
+            let decided = self.execute(caller.actor(), step, None).await;
             let (verdict, _) = decided.map_err(|unavailable| unavailable.to_string())?;
             match verdict.map_err(|refusal| refusal.to_string())? {
                 RecheckOutcome::Unchanged => {}
@@ -216,12 +216,12 @@ impl Responder {
             loop {
                 app.recheck_until_changed().await;
                 // The alarms describe the former settings.
-                app.rechecks.record(&RecheckResult::default());
+                app.rechecks.record_result(&RecheckResult::default());
             }
         };
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => {}
+            () = wait_for_stop(&mut stop) => {}
             () = rechecking => {}
         }
     }

@@ -15,11 +15,11 @@ use symbolon_core::login::{BeginPasskeyLogin, LoginFault, SecondFactorOptions};
 use symbolon_core::state::{Client, TotpKey};
 use zeroize::Zeroizing;
 
-use super::pending::client_of;
+use super::pending::client_id_from_query;
 use super::session::SameOrigin;
 use super::shown_user;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{first_step, initial_of, next_url, restart_sign_in, signed_in};
+use super::sign_in_pages::{first_step, initial_of, next_url, restart_sign_in, signed_in_page};
 use crate::http::account::enrolment;
 use crate::http::middleware::read::{self, Json};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -31,8 +31,8 @@ use crate::i18n::SafeHtml;
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/sign-in/second", get(ask_for_code).post(submit_code))
-        .route("/ui/sign-in/recovery", get(ask_for_recovery_code))
+        .route("/ui/sign-in/second", get(show_code_form).post(submit_code))
+        .route("/ui/sign-in/recovery", get(show_recovery_code_form))
         .route("/ui/sign-in/passkey", post(passkey_options))
         .route("/ui/sign-in/passkey/answer", post(submit_passkey))
 }
@@ -41,7 +41,7 @@ pub(in crate::http) fn routes() -> Routes {
 #[template(path = "second-factor.html")]
 struct SecondFactorPage<'a> {
     site: Site,
-    /// The initials of the app that sent the person, and of the person.
+    /// The initials of the app that sent the user, and of the user.
     letters: Option<[String; 2]>,
     awaited: SecondFactorOptions,
     request: &'a str,
@@ -58,7 +58,7 @@ struct SecondFactorPage<'a> {
     problem: Option<SafeHtml<'a>>,
 }
 
-/// Leads to the second step, with the ticket of the first one.
+/// Redirects to the second factor page, with the ticket from the first factor.
 pub(in crate::http) fn begin(app: &PageContext, query: &str, ticket: &str, stays: bool) -> Response {
     let mut response = see_other(&format!("{}/ui/sign-in/second?{query}", app.site().root));
     let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), ticket, "Strict", TICKET_MAX_AGE_S);
@@ -69,28 +69,28 @@ pub(in crate::http) fn begin(app: &PageContext, query: &str, ticket: &str, stays
     response
 }
 
-async fn ask_for_code(
+async fn show_code_form(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    page(&app, visitor, &query.unwrap_or_default(), false, None).await
+    render_page(&app, visitor, &query.unwrap_or_default(), false, None).await
 }
 
-async fn ask_for_recovery_code(
+async fn show_recovery_code_form(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    page(&app, visitor, &query.unwrap_or_default(), true, None).await
+    render_page(&app, visitor, &query.unwrap_or_default(), true, None).await
 }
 
-/// The page for the second step. Without a valid ticket, people are sent back to the first one.
-async fn page(
+/// The second factor page. Without a valid ticket, users are redirected to the sign-in page.
+async fn render_page(
     app: &PageContext,
     visitor: SignInContext<'_>,
     query: &str,
@@ -130,13 +130,13 @@ async fn page(
     }
 }
 
-/// The name of the app that sent somebody to sign in.
+/// The name of the app that requested the sign-in.
 fn requesting_app(app: &PageContext, query: &str) -> Option<String> {
-    Some(app.handle.view().get::<Client>(&client_of(query)?)?.name.clone())
+    Some(app.handle.view().get::<Client>(&client_id_from_query(query)?)?.name.clone())
 }
 
 /// The user whose first factor this browser presented last. `None` without a valid ticket.
-async fn awaited_user(visitor: SignInContext<'_>) -> Option<String> {
+async fn ticket_user(visitor: SignInContext<'_>) -> Option<String> {
     Some(visitor.read_ticket(visitor.own_cookie(TICKET_COOKIE)?).await.ok()?.ok()?.user)
 }
 
@@ -152,8 +152,8 @@ async fn submit_code(
     let (query, recovers) = (field("request"), form.get("recovers").is_some());
     let app = app.for_request(query);
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    if let Some(user) = awaited_user(visitor).await
-        && let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &user)
+    if let Some(user) = ticket_user(visitor).await
+        && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &user)
     {
         return Ok(refusal);
     }
@@ -162,23 +162,23 @@ async fn submit_code(
     let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
     Ok(
         match visitor
-            .staying(visitor.ticked_before())
+            .with_stay_signed_in(visitor.chose_stay_signed_in())
             .verify_code(ticket, Zeroizing::new(field("code").to_owned()))
             .await
         {
             Ok(Ok(SignInStep::Complete(session, mut cookies))) => {
                 if form.get("trust").is_some() && !session.is_only_for_link() {
-                    cookies.trust(&app, &session.user).await?;
+                    cookies.trust_browser(&app, &session.user).await?;
                 }
-                signed_in(&app, query, session, cookies).await
+                signed_in_page(&app, query, session, cookies).await
             }
             Ok(Ok(SignInStep::NeedsSecondFactor(_)) | Err(LoginFault::TooLate)) => {
                 restart_sign_in(&app, peer, query).await
             }
             Ok(Err(LoginFault::NotReady)) => unavailable_page(&app, &LoginFault::NotReady.to_string()),
-            Ok(Err(_)) => page(&app, visitor, query, recovers, Some(wrong)).await,
+            Ok(Err(_)) => render_page(&app, visitor, query, recovers, Some(wrong)).await,
             Err(error) if error.status == 429 => {
-                page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
+                render_page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
             }
             Err(error) => unavailable_page(&app, &error.message),
         },
@@ -194,14 +194,14 @@ async fn passkey_options(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    if let Some(user) = awaited_user(visitor).await {
+    if let Some(user) = ticket_user(visitor).await {
         shown_user::check_query(query.as_deref(), &user)?;
     }
     let kept = visitor.own_cookie(TICKET_COOKIE).filter(|cookie| !cookie.is_empty());
     let browser =
         kept.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
     let question = BeginPasskeyLogin { browser: browser.clone() };
-    let options = app.ask(visitor.actor(), question, None).await?.0?;
+    let options = app.execute(visitor.actor(), question, None).await?.0?;
     let mut response = axum::Json(options).into_response();
     let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), &browser, "Strict", TICKET_MAX_AGE_S);
     response.headers_mut().append(SET_COOKIE, cookie);
@@ -209,9 +209,9 @@ async fn passkey_options(
     Ok(response)
 }
 
-/// The answer of a passkey, and the request for which the person signs in.
+/// A passkey's response, and the request for which the user signs in.
 #[derive(Deserialize)]
-struct PasskeyAnswer {
+struct PasskeySignInBody {
     request: String,
     credential: PublicKeyCredential,
     /// Whether the box to stay signed in is ticked on the page.
@@ -225,20 +225,20 @@ async fn submit_passkey(
     _: SameOrigin,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
-    Json(PasskeyAnswer { request, credential, stay }): Json<PasskeyAnswer>,
+    Json(PasskeySignInBody { request, credential, stay }): Json<PasskeySignInBody>,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
     // Once the ticket has expired, a passkey signs its owner in by itself.
     let owner = || app.handle.view().passkey(&credential.id).map(|passkey| passkey.owner.clone());
-    let user = awaited_user(visitor).await.or_else(owner).unwrap_or_default();
+    let user = ticket_user(visitor).await.or_else(owner).unwrap_or_default();
     shown_user::check_query(query.as_deref(), &user)?;
-    let visitor = visitor.staying(stay || visitor.ticked_before());
+    let visitor = visitor.with_stay_signed_in(stay || visitor.chose_stay_signed_in());
     let SignInStep::Complete(session, cookies) = visitor.use_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());
     };
     let next = next_url(&app, &request, session).await;
     let mut response = axum::Json(json!({ "next": next })).into_response();
-    cookies.set(response.headers_mut());
+    cookies.append_to(response.headers_mut());
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }

@@ -32,7 +32,7 @@ pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/api/auth/login", post(login))
         .route("/api/auth/logout", post(logout))
-        .route("/api/auth/session", get(show))
+        .route("/api/auth/session", get(show_session))
 }
 
 /// Extracts the caller's session. Requests other than GET must also be same-origin, to prevent CSRF.
@@ -53,12 +53,12 @@ impl FromRequestParts<Arc<App>> for CallerSession {
 /// The session in the cookie.
 pub(in crate::http) async fn open(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
     let none = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
-    let cookie = cookie_of(app, headers).ok_or_else(none)?;
-    let (session, _) = app.ask(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
+    let cookie = read_session_cookie(app, headers).ok_or_else(none)?;
+    let (session, _) = app.execute(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
     Ok(session?)
 }
 
-pub(in crate::http) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub(in crate::http) fn find_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let pairs = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|all| all.split(';'));
     pairs.filter_map(|pair| pair.trim().split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
 }
@@ -73,7 +73,7 @@ async fn login(
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
-    let visitor = SignInContext::program(&app, peer.ip(), &headers);
+    let visitor = SignInContext::for_program(&app, peer.ip(), &headers);
     let entry = match (visitor.log_in_enrolled(&username, password).await?, code) {
         (SignInStep::NeedsSecondFactor(ticket), Some(code)) => visitor.verify_code(ticket, code).await??,
         (entry, _) => entry,
@@ -83,7 +83,7 @@ async fn login(
         return Err(ApiError::new(401, "second_factor_required", how));
     };
     let mut response = to_json(render(&app.handle.view(), &session)).into_response();
-    cookies.set(response.headers_mut());
+    cookies.append_to(response.headers_mut());
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }
@@ -97,13 +97,13 @@ impl App {
     /// Ends a session on behalf of its user, and notifies its apps.
     pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        self.ask(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
+        self.execute(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
         self.notify_logout(session.sid);
         Ok(())
     }
 }
 
-async fn show(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Response {
+async fn show_session(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Response {
     let mut response = to_json(render(&app.handle.view(), &session)).into_response();
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
@@ -128,13 +128,13 @@ fn without_cookie(app: &App, mut response: Response) -> Response {
     super::kerberos::mark_signed_out(app, response)
 }
 
-/// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people
-/// here. So each request that changes something has to be of the same origin.
+/// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an
+/// app at another site sends users here. So each request that changes something has to be of the same origin.
 pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: Option<u64>) -> HeaderValue {
     app.cookie_header(cookie_name(app.over_tls), value, "Lax", max_age_s)
 }
 
-/// Parses the id of a session, as the audit trail and lists show it.
+/// Parses the id of a session, as the audit log and lists show it.
 pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
     // `from_str_radix` would also take a leading sign.
     let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -142,6 +142,6 @@ pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
 }
 
 /// The session cookie of a request.
-pub(in crate::http) fn cookie_of(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
+pub(in crate::http) fn read_session_cookie(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
     app.read_cookie(headers, cookie_name(false))
 }

@@ -17,8 +17,8 @@ use crate::http::pages::problem::problem_page;
 pub(in crate::http) const FIELD: &str = "shown_user";
 
 /// The page that refuses a form, if the form shows another user than `user`.
-pub(in crate::http) fn refusal(app: &PageContext, shown: Option<&str>, user: &str) -> Option<Response> {
-    let (shown, text) = (other_than(shown, user)?, &app.text.problem);
+pub(in crate::http) fn mismatch_page(app: &PageContext, shown: Option<&str>, user: &str) -> Option<Response> {
+    let (shown, text) = (mismatched_user(shown, user)?, &app.text.problem);
     Some(problem_page(
         app,
         StatusCode::CONFLICT,
@@ -31,9 +31,9 @@ pub(in crate::http) fn refusal(app: &PageContext, shown: Option<&str>, user: &st
 pub(in crate::http) fn check_query(query: Option<&str>, user: &str) -> Result<(), ApiError> {
     let fields = FormFields::parse(query.unwrap_or_default().as_bytes())?;
     let why = "this page was opened for another user: reload it";
-    other_than(fields.get(FIELD), user).map_or(Ok(()), |_| Err(ApiError::new(409, "other_user", why)))
+    mismatched_user(fields.get(FIELD), user).map_or(Ok(()), |_| Err(ApiError::new(409, "other_user", why)))
 }
 
-fn other_than<'a>(shown: Option<&'a str>, user: &str) -> Option<&'a str> {
+fn mismatched_user<'a>(shown: Option<&'a str>, user: &str) -> Option<&'a str> {
     shown.filter(|shown| trigger(Mutant::ShownUserUnchecked, *shown != user))
 }

@@ -1,5 +1,5 @@
-//! Every way to sign in: passwords, second factors, passkeys. Wrong passwords and wrong codes are counted together, and
-//! every method sets the same cookies.
+//! The sign-in logic that passwords, second factors and passkeys share. Wrong passwords and wrong codes count towards
+//! one rate limit, and every method sets the same cookies.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,18 +24,18 @@ use symbolon_server_base::telemetry::{self, SignInMethod};
 use zeroize::Zeroizing;
 
 use super::attribution::{self, ForUser};
-use super::guesses::Attempt;
-use super::session::{cookie, cookie_of, session_cookie};
+use super::guesses::LimitedAttempt;
+use super::session::{find_cookie, read_session_cookie, session_cookie};
 use crate::http::middleware::read::brief_wait;
 use crate::http::{ApiError, App};
 
-/// The cookie of a browser that signed somebody in before, and how long it stays.
+/// The cookie that marks a browser in which a user has signed in before, and its lifetime.
 const BROWSER_COOKIE: &str = "symbolon_browser";
 const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
 /// The cookie that leads from the first factor to the second, and how long it stays.
 pub(in crate::http) const TICKET_COOKIE: &str = "symbolon_ticket";
 pub(in crate::http) const TICKET_MAX_AGE_S: u64 = 5 * 60;
-/// The cookie that says, beside a ticket, that the person wants to stay signed in.
+/// The cookie that accompanies a ticket if the user selected "Stay signed in".
 const STAY_COOKIE: &str = "symbolon_stays";
 /// The cookie of a browser that a user trusts.
 const TRUSTED_COOKIE: &str = "symbolon_trusted";
@@ -59,9 +59,9 @@ pub(in crate::http) enum SessionKind {
     Program,
     /// A program exchanges a password for tokens, and gets no cookie.
     Tokens,
-    /// Somebody signs in on a page.
+    /// A user signs in on a page.
     Browser,
-    /// Somebody signs in on a page, and asks to stay signed in.
+    /// A user signs in on a page, and selects "Stay signed in".
     Persistent,
 }
 
@@ -74,7 +74,11 @@ impl<'a> SignInContext<'a> {
         SignInContext { app, address, headers, wants: SessionKind::Browser }
     }
 
-    pub(in crate::http) fn program(app: &'a Arc<App>, address: IpAddr, headers: &'a HeaderMap) -> SignInContext<'a> {
+    pub(in crate::http) fn for_program(
+        app: &'a Arc<App>,
+        address: IpAddr,
+        headers: &'a HeaderMap,
+    ) -> SignInContext<'a> {
         SignInContext { app, address, headers, wants: SessionKind::Program }
     }
 
@@ -86,13 +90,14 @@ impl<'a> SignInContext<'a> {
         SignInContext { app, address, headers, wants: SessionKind::Tokens }
     }
 
-    /// The same visitor, who stays signed in if they ticked the box: on this page, or before the second step.
-    pub(in crate::http) fn staying(self, is_ticked: bool) -> SignInContext<'a> {
+    /// The same context, with a persistent session if the user selected "Stay signed in": on this page, or before the
+    /// second factor.
+    pub(in crate::http) fn with_stay_signed_in(self, is_ticked: bool) -> SignInContext<'a> {
         if is_ticked { SignInContext { wants: SessionKind::Persistent, ..self } } else { self }
     }
 
     /// Whether the box to stay signed in was ticked at the first step of the sign-in that this browser is in.
-    pub(in crate::http) fn ticked_before(self) -> bool {
+    pub(in crate::http) fn chose_stay_signed_in(self) -> bool {
         self.own_cookie(STAY_COOKIE)
             .zip(self.own_cookie(TICKET_COOKIE))
             .is_some_and(|(mark, ticket)| *mark == stay_mark(&ticket))
@@ -100,13 +105,14 @@ impl<'a> SignInContext<'a> {
 }
 
 impl App {
-    /// The cookie that takes a ticked box to stay signed in along to the second step.
+    /// The cookie that carries the "Stay signed in" choice to the second factor page.
     pub(in crate::http) fn stay_cookie(&self, ticket: &str) -> HeaderValue {
         self.set_cookie(&self.cookie_name(STAY_COOKIE), stay_mark(ticket), "Strict", TICKET_MAX_AGE_S)
     }
 }
 
-/// The end of a ticket. It ties the cookie [`STAY_COOKIE`] to one sign-in, so that the next person in this browser does not stay.
+/// The end of a ticket. It binds [`STAY_COOKIE`] to one sign-in, so that the browser's next user does not inherit the
+/// choice.
 fn stay_mark(ticket: &str) -> &str {
     ticket.get(ticket.len().saturating_sub(16)..).unwrap_or_default()
 }
@@ -115,12 +121,12 @@ fn stay_mark(ticket: &str) -> &str {
 pub(in crate::http) enum SignInStep {
     /// They are signed in.
     Complete(Session, Cookies),
-    /// The person must still present a second factor, with this ticket.
+    /// The user must still present a second factor, with this ticket.
     NeedsSecondFactor(Zeroizing<String>),
 }
 
-/// An answer in a sign-in. The inner error is about the person's credentials. The outer one is about the request: too
-/// many guesses, or a node that cannot answer.
+/// The result of a sign-in step. The inner error is about the user's credentials. The outer one is about the request:
+/// too many attempts, or an unavailable node.
 type SignInResult<T> = Result<Result<T, LoginFault>, ApiError>;
 
 impl SignInContext<'_> {
@@ -132,16 +138,18 @@ impl SignInContext<'_> {
     ) -> SignInResult<SignInStep> {
         // However a name is typed, wrong guesses count for the one user whom it means.
         let user = self.app.handle.view().resolve_login_name(username);
-        let question = LogIn { username: username.to_owned(), password };
-        let answer = match self.wants {
-            SessionKind::Program | SessionKind::Tokens => self.attempt(&user, DuringBootstrap(question), None).await,
-            SessionKind::Browser | SessionKind::Persistent => self.attempt(&user, question, None).await,
+        let request = LogIn { username: username.to_owned(), password };
+        let result = match self.wants {
+            SessionKind::Program | SessionKind::Tokens => {
+                self.check_credential(&user, DuringBootstrap(request), None).await
+            }
+            SessionKind::Browser | SessionKind::Persistent => self.check_credential(&user, request, None).await,
         };
-        if let Some(cause) = cause(&answer) {
+        if let Some(cause) = failure_label(&result) {
             self.app.meters.sign_in(self.app.password_method(&user), cause);
         }
-        Ok(match answer? {
-            Ok(FirstFactorResult::In(logged_in)) => Ok(self.complete(logged_in, LogIn::NAME).await?),
+        Ok(match result? {
+            Ok(FirstFactorResult::In(logged_in)) => Ok(self.complete_sign_in(logged_in, LogIn::NAME).await?),
             Ok(FirstFactorResult::Half(ticket)) => Ok(SignInStep::NeedsSecondFactor(ticket.0)),
             Err(fault) => Err(fault),
         })
@@ -159,19 +167,19 @@ impl SignInContext<'_> {
         };
         let proof = FactorProof::Code(code);
         let kind = proof.kind();
-        // Replicate that the code was used before the person is signed in.
-        let answer = self
-            .attempt(&user, ForUser(user.clone(), VerifySecondFactor { ticket, proof }), Some(brief_wait()))
+        // Replicate that the code was used before the user is signed in.
+        let result = self
+            .check_credential(&user, ForUser(user.clone(), VerifySecondFactor { ticket, proof }), Some(brief_wait()))
             .await;
-        self.app.meters.second_factor(kind, cause(&answer).unwrap_or(telemetry::OK));
-        Ok(match answer? {
-            Ok(logged_in) => Ok(self.complete(logged_in, VerifySecondFactor::NAME).await?),
+        self.app.meters.second_factor(kind, failure_label(&result).unwrap_or(telemetry::OK));
+        Ok(match result? {
+            Ok(logged_in) => Ok(self.complete_sign_in(logged_in, VerifySecondFactor::NAME).await?),
             Err(fault) => Err(fault),
         })
     }
 
-    /// Signs somebody in without a second factor if their browser is trusted; `None` if it is not, or if the
-    /// request with this query needs the factor itself.
+    /// Signs a user in without a second factor if their browser is trusted; `None` if it is not, or if the request
+    /// with this query needs the factor itself.
     pub(in crate::http) async fn try_trusted_browser(
         self,
         query: &str,
@@ -183,31 +191,31 @@ impl SignInContext<'_> {
         }
         let proof = FactorProof::TrustedBrowser(presented);
         let kind = proof.kind();
-        match self.app.ask(self.actor(), VerifySecondFactor { ticket, proof }, None).await?.0 {
+        match self.app.execute(self.actor(), VerifySecondFactor { ticket, proof }, None).await?.0 {
             Ok(logged_in) => {
                 self.app.meters.second_factor(kind, telemetry::OK);
-                self.complete(logged_in, LogIn::NAME).await.map(Some)
+                self.complete_sign_in(logged_in, LogIn::NAME).await.map(Some)
             }
             Err(_) => Ok(None),
         }
     }
 
     /// Checks the answer of a passkey, and signs its owner in.
-    pub(in crate::http) async fn use_passkey(self, answer: PublicKeyCredential) -> SignInResult<SignInStep> {
+    pub(in crate::http) async fn use_passkey(self, result: PublicKeyCredential) -> SignInResult<SignInStep> {
         let browser = self.own_cookie(TICKET_COOKIE).unwrap_or_default();
-        let owner = self.app.handle.view().passkey(&answer.id).map(|key| key.owner.clone()).unwrap_or_default();
-        let question = ForUser(owner.clone(), LogInWithPasskey { browser, answer });
-        let answer = self.app.ask(self.actor(), question, Some(brief_wait())).await.map(|(answer, _)| answer);
-        let answer = answer.map_err(ApiError::from);
-        if let Some(cause) = cause(&answer) {
+        let owner = self.app.handle.view().passkey(&result.id).map(|key| key.owner.clone()).unwrap_or_default();
+        let request = ForUser(owner.clone(), LogInWithPasskey { browser, answer: result });
+        let result = self.app.execute(self.actor(), request, Some(brief_wait())).await.map(|(result, _)| result);
+        let result = result.map_err(ApiError::from);
+        if let Some(cause) = failure_label(&result) {
             self.app.meters.sign_in(SignInMethod::Passkey, cause);
         }
-        match answer? {
+        match result? {
             Ok(logged_in) => {
                 if self.app.method_of(&logged_in.session) != SignInMethod::Passkey {
                     self.app.meters.second_factor("passkey", telemetry::OK);
                 }
-                Ok(Ok(self.complete(logged_in, LogInWithPasskey::NAME).await?))
+                Ok(Ok(self.complete_sign_in(logged_in, LogInWithPasskey::NAME).await?))
             }
             Err(fault) => {
                 self.app.note_error(&self.actor(), LogInWithPasskey::NAME, owner, &fault.message());
@@ -218,13 +226,13 @@ impl SignInContext<'_> {
 
     /// Reads the ticket of the first factor: whose it is, and which second factors they have.
     pub(in crate::http) async fn read_ticket(self, ticket: Zeroizing<String>) -> SignInResult<SecondFactorOptions> {
-        Ok(self.app.ask(self.actor(), ReadTicket { ticket }, None).await?.0)
+        Ok(self.app.execute(self.actor(), ReadTicket { ticket }, None).await?.0)
     }
 
     /// Whether this is a valid enrolment ticket.
     pub(in crate::http) async fn is_enrolment_ticket(self, ticket: &Zeroizing<String>) -> bool {
-        let question = ReadEnrolment(EnrolmentProof { ticket: ticket.clone(), link: None });
-        matches!(self.app.ask(self.actor(), question, None).await, Ok((Ok(_), _)))
+        let request = ReadEnrolment(EnrolmentProof { ticket: ticket.clone(), link: None });
+        matches!(self.app.execute(self.actor(), request, None).await, Ok((Ok(_), _)))
     }
 
     /// Checks a password for an API. A user who must set up a second factor is refused, because that needs a browser.
@@ -244,7 +252,8 @@ impl SignInContext<'_> {
         Ok(step)
     }
 
-    /// Deletes the ticket of a sign-in that stopped before the second factor. The person who begins anew may be somebody else.
+    /// Deletes the ticket of a sign-in that stopped before the second factor, because a different user may sign in
+    /// next.
     pub(in crate::http) async fn forget_ticket(self) -> Option<HeaderValue> {
         let is_ticket = self.read_ticket(self.own_cookie(TICKET_COOKIE)?).await.is_ok_and(|read| read.is_ok());
         is_ticket.then(|| self.app.set_cookie(&self.app.cookie_name(TICKET_COOKIE), "", "Strict", 0))
@@ -260,7 +269,7 @@ impl SignInContext<'_> {
     }
 
     /// Checks a password or a code, and counts it if it is wrong.
-    async fn attempt<Q, T>(self, user: &str, question: Q, concern: Option<WriteConcern>) -> SignInResult<T>
+    async fn check_credential<Q, T>(self, user: &str, request: Q, concern: Option<WriteConcern>) -> SignInResult<T>
     where
         Q: Question<Answer = Result<T, LoginFault>>,
         T: Send + 'static,
@@ -270,52 +279,52 @@ impl SignInContext<'_> {
         let Some(reservation) = app.reserve_guess(user, known, self.address) else {
             let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
                  minutes, or use another browser in which the user has signed in before";
-            app.note_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), why);
+            app.audit_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), why);
             return Err(ApiError::new(429, "too_many_guesses", why));
         };
-        let (answer, _) = app.ask(self.actor(), Attempt(question, reservation), concern).await?;
-        if let Err(fault) = &answer {
+        let (result, _) = app.execute(self.actor(), LimitedAttempt(request, reservation), concern).await?;
+        if let Err(fault) = &result {
             let view = app.handle.view();
             let name = audit_user_name(&view, user);
-            // The caller does not learn that an account is disabled, but administrators see it in the audit trail.
+            // The caller does not learn that an account is disabled, but administrators see it in the audit log.
             let is_disabled =
                 *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
             let why = if is_disabled {
                 DenialReason::Disabled.name().to_owned()
             } else {
-                attribution::reason(&view, user, *fault)
+                attribution::failure_reason(&view, user, *fault)
             };
-            app.note_refusal(&self.actor(), Q::NAME, name, &why);
+            app.audit_refusal(&self.actor(), Q::NAME, name, &why);
         }
-        Ok(answer)
+        Ok(result)
     }
 
     /// The cookie of a browser with which this user signed in before.
     async fn known_browser(self, user: &str) -> Result<Option<String>, ApiError> {
-        let Some(presented) = cookie(self.headers, BROWSER_COOKIE) else { return Ok(None) };
-        let question = IsKnownBrowser { cookie: Zeroizing::new(presented.to_owned()), user: user.to_owned() };
-        let is_known = self.app.ask(self.actor(), question, None).await?.0;
+        let Some(presented) = find_cookie(self.headers, BROWSER_COOKIE) else { return Ok(None) };
+        let request = IsKnownBrowser { cookie: Zeroizing::new(presented.to_owned()), user: user.to_owned() };
+        let is_known = self.app.execute(self.actor(), request, None).await?.0;
         Ok(is_known.then(|| presented.to_owned()))
     }
 
-    /// Ends a sign-in: writes it to the audit trail, lists the session, and makes the cookies. A sign-in that has
-    /// just added its user to a group may fall under a policy, and then continues with a ticket instead.
-    pub(in crate::http) async fn complete(
+    /// Ends a sign-in: writes it to the audit log, lists the session, and makes the cookies. A sign-in that has just
+    /// added its user to a group may fall under a policy, and then continues with a ticket instead.
+    pub(in crate::http) async fn complete_sign_in(
         self,
         logged_in: IssuedSession,
         how: &'static str,
     ) -> Result<SignInStep, ApiError> {
         let app = self.app;
         if !logged_in.session.meets_policy(&app.handle.view()) {
-            let question = DemandSecondFactor { session: logged_in.session, is_permitted: false };
-            return Ok(SignInStep::NeedsSecondFactor(app.ask(self.actor(), question, None).await?.0?.0));
+            let request = DemandSecondFactor { session: logged_in.session, is_permitted: false };
+            return Ok(SignInStep::NeedsSecondFactor(app.execute(self.actor(), request, None).await?.0?.0));
         }
         let logged_in = match self.wants {
             SessionKind::Program | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Persistent) => {
                 let stays = enforce(Mutant::SessionAlwaysPersistent, kind == SessionKind::Persistent);
-                let question = IssueBrowserSession { session: logged_in.session, stays };
-                app.ask(self.actor(), question, None).await?.0?
+                let request = IssueBrowserSession { session: logged_in.session, stays };
+                app.execute(self.actor(), request, None).await?.0?
             }
         };
         let IssuedSession { cookie, session } = self.continue_or_replace(logged_in).await?;
@@ -323,7 +332,7 @@ impl SignInContext<'_> {
         let mut cookies = Cookies::new(app, &cookie, left_s, session.stays || self.wants == SessionKind::Program);
         // After a link and a second factor, the sign-in is complete only when the link is used.
         if !session.is_only_for_link() {
-            app.note_sign_in(&self.actor(), how, &session);
+            app.audit_sign_in(&self.actor(), how, &session);
             app.list_session(&session, app.source_of(self.address, self.headers));
             let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
             let method = if is_link { SignInMethod::Link } else { app.method_of(&session) };
@@ -341,10 +350,10 @@ impl SignInContext<'_> {
 
     /// Continues the session whose cookie came with the request, or else ends it.
     async fn continue_or_replace(self, logged_in: IssuedSession) -> Result<IssuedSession, ApiError> {
-        let Some(former) = cookie_of(self.app, self.headers) else { return Ok(logged_in) };
+        let Some(former) = read_session_cookie(self.app, self.headers) else { return Ok(logged_in) };
         let actor = Actor::User(logged_in.session.user.clone());
-        let question = RenewSession { session: logged_in.session, former };
-        let RenewedSession { logged_in, replaced } = self.app.ask(actor, question, None).await?.0?;
+        let request = RenewSession { session: logged_in.session, former };
+        let RenewedSession { logged_in, replaced } = self.app.execute(actor, request, None).await?.0?;
         // A program may keep the cookies of several users, so only a browser loses the former one.
         let is_browser = matches!(self.wants, SessionKind::Browser | SessionKind::Persistent);
         if let Some(replaced) = replaced.filter(|_| is_browser) {
@@ -354,9 +363,9 @@ impl SignInContext<'_> {
     }
 }
 
-/// Why nobody was signed in, by the name of the error that the API has for it.
-fn cause<T>(answer: &SignInResult<T>) -> Option<&'static str> {
-    match answer {
+/// The API error name for a failed sign-in.
+fn failure_label<T>(result: &SignInResult<T>) -> Option<&'static str> {
+    match result {
         Ok(Ok(_)) => None,
         Ok(Err(fault)) => Some(ApiError::from(*fault).error),
         Err(error) => Some(error.error),
@@ -374,24 +383,24 @@ impl Cookies {
     }
 
     /// Replaces the session cookie outside a sign-in. The cookie itself records whether the user stays signed in.
-    pub(in crate::http) fn of_session(app: &App, cookie: &str, left_s: u64) -> Cookies {
-        let question = OpenSession { cookie: Zeroizing::new(cookie.to_owned()) };
-        let session = try_from_view(&question, &app.handle.view(), app.clock.now(), &app.crypto).and_then(Result::ok);
+    pub(in crate::http) fn for_session(app: &App, cookie: &str, left_s: u64) -> Cookies {
+        let request = OpenSession { cookie: Zeroizing::new(cookie.to_owned()) };
+        let session = try_from_view(&request, &app.handle.view(), app.clock.now(), &app.crypto).and_then(Result::ok);
         Cookies::new(app, cookie, left_s, session.is_some_and(|session| session.stays))
     }
 
     /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
     pub(in crate::http) async fn remember_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
-        let question = RememberBrowser { user: user.to_owned() };
-        let browser = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+        let request = RememberBrowser { user: user.to_owned() };
+        let browser = app.execute(Actor::User(user.to_owned()), request, None).await?.0;
         self.0.extend(browser.map(|value| app.set_cookie(BROWSER_COOKIE, &value, "Lax", BROWSER_MAX_AGE_S)));
         Ok(())
     }
 
     /// Adds the cookie of a trusted browser, in which no second factor is asked for.
-    pub(in crate::http) async fn trust(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
-        let question = TrustBrowser { user: user.to_owned() };
-        let trusted = app.ask(Actor::User(user.to_owned()), question, None).await?.0;
+    pub(in crate::http) async fn trust_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
+        let request = TrustBrowser { user: user.to_owned() };
+        let trusted = app.execute(Actor::User(user.to_owned()), request, None).await?.0;
         let name = app.cookie_name(TRUSTED_COOKIE);
         self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUST_TTL_MS / 1000)));
         Ok(())
@@ -403,7 +412,7 @@ impl Cookies {
             .extend(cookies.iter().map(|(name, same_site)| app.set_cookie(&app.cookie_name(name), "", same_site, 0)));
     }
 
-    pub(in crate::http) fn set(self, headers: &mut HeaderMap) {
+    pub(in crate::http) fn append_to(self, headers: &mut HeaderMap) {
         for cookie in self.0 {
             headers.append(SET_COOKIE, cookie);
         }
@@ -421,7 +430,7 @@ impl App {
         }
     }
 
-    /// Whether this server or the directory checks a user's password. The directory also has people who are unknown
+    /// Whether this server or the directory checks a user's password. The directory also has users who are unknown
     /// here.
     fn password_method(&self, user: &str) -> SignInMethod {
         let view = self.handle.view();
@@ -438,8 +447,8 @@ impl App {
     /// serves TLS itself may have set the cookie. A node that serves TLS requires the prefix, because other hosts in
     /// the same domain can set a cookie without it.
     pub(in crate::http) fn read_cookie(&self, headers: &HeaderMap, name: &str) -> Option<Zeroizing<String>> {
-        let own = cookie(headers, &self.cookie_name(name));
-        let kept = own.or_else(|| if self.over_tls { None } else { cookie(headers, &with_host_prefix(name)) });
+        let own = find_cookie(headers, &self.cookie_name(name));
+        let kept = own.or_else(|| if self.over_tls { None } else { find_cookie(headers, &with_host_prefix(name)) });
         kept.map(|value| Zeroizing::new(value.to_owned()))
     }
 

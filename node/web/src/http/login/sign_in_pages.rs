@@ -18,7 +18,7 @@ use symbolon_core::request::{Actor, Unavailable};
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
-use super::session::{self, MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
+use super::session::{self, MAX_USERNAME_BYTES, SameOrigin, read_session_cookie, session_cookie};
 use super::sign_in::{Cookies, SignInContext, SignInStep};
 use super::{access_denied, kerberos, link, pending, second_factor};
 use crate::http::ApiError;
@@ -27,7 +27,7 @@ use crate::http::middleware::origin::drops_secure_cookies;
 use crate::http::middleware::read::{self, FormFields};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::{https_required_page, invalid_request_page, try_later_page, unavailable_page};
-use crate::http::pages::response::{reject_form, render, render_with, see_other, with_logo};
+use crate::http::pages::response::{reject_form, render, render_with, render_with_logo, see_other};
 use crate::http::pages::{PageContext, Site};
 use crate::i18n::SafeHtml;
 
@@ -39,7 +39,7 @@ pub(in crate::http) fn routes() -> Routes {
         .route("/authorize", get(authorize).post(authorize_by_form))
         .route("/ui/sign-in", get(kerberos::sign_in_page).post(sign_in))
         .route("/ui/sign-out", get(confirm_sign_out).post(sign_out))
-        .route("/ui/assets/{name}", get(asset))
+        .route("/ui/assets/{name}", get(serve_asset))
         .merge(super::consent::routes())
 }
 
@@ -59,30 +59,30 @@ struct FormPostPage<'a> {
 struct SignInPage<'a> {
     site: Site,
     logo: Option<String>,
-    /// The app to which the person goes on; `None` for a page of ours.
+    /// The app to which the user continues; `None` for one of this server's pages.
     app: Option<&'a oauth::App>,
     letter: String,
     request: &'a str,
     username: &'a str,
     refuse: String,
     problem: Option<SafeHtml<'a>>,
-    /// Other providers at which people may sign in.
+    /// Other providers at which users may sign in.
     upstreams: Vec<&'a Upstream>,
     /// False if the user who signs in again has no password.
     asks_password: bool,
     /// Whether the page has a button for passkeys.
     offers_passkey: bool,
     offers_kerberos: bool,
-    /// Whether people who forgot their password get a mail.
+    /// Whether users who forgot their password get a mail.
     has_mail: bool,
     /// Whether the box to stay signed in is ticked; `None` if the page has none.
     stays: Option<bool>,
-    /// The whole days for which people stay signed in.
+    /// The whole days for which users stay signed in.
     stay_days: usize,
 }
 
-/// The page after a form, which leads on by itself. A redirect would not do: browsers apply `form-action` to each redirect after a form, and this
-/// server does not know where an app redirects people in the end.
+/// The page after a form, which continues automatically. An HTTP redirect would not work: browsers apply
+/// `form-action` to each redirect after a form, and this server does not know an app's final redirect target.
 #[derive(Template)]
 #[template(path = "signed-in.html")]
 struct SignedInPage<'a> {
@@ -120,14 +120,14 @@ async fn authorize(
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let question = Authorize::new(&query, cookie_of(&app, &headers));
+    let question = Authorize::new(&query, read_session_cookie(&app, &headers));
     match app.authorize(peer.ip(), question).await {
         Ok((Authorization::SignIn { request, .. }, _)) => pending::sign_in_first(&app, &request),
         Ok((Authorization::Consent(asking), _)) => {
             see_other(&format!("{}/ui/consent?{}", app.site().root, asking.request))
         }
         Ok((Authorization::NotNow(why), _)) => retry_page(&app, why),
-        Ok((other, _)) => pending::forget(&app, &headers, return_to_app(&app, &other)),
+        Ok((other, _)) => pending::clear_request(&app, &headers, return_to_app(&app, &other)),
         Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
 }
@@ -141,7 +141,7 @@ pub(in crate::http) fn retry_page(app: &PageContext, why: &str) -> Response {
 
 /// The authorization endpoint by POST. It redirects to itself by GET, since browsers send the session cookie from another site only with that.
 async fn authorize_by_form(app: PageContext, request: Request) -> Response {
-    let is_form = read::is_type(request.headers(), "application/x-www-form-urlencoded");
+    let is_form = read::has_content_type(request.headers(), "application/x-www-form-urlencoded");
     let form = read::body(request.into_body(), MAX_BYTES).await.ok().filter(|_| is_form);
     match form.and_then(|form| String::from_utf8(form.to_vec()).ok()) {
         Some(query) if query.bytes().all(|byte| byte.is_ascii_graphic()) => {
@@ -158,20 +158,20 @@ async fn authorize_by_form(app: PageContext, request: Request) -> Response {
     }
 }
 
-/// The page on which somebody signs in for an app.
-pub(super) async fn show(
+/// The page on which a user signs in to an app.
+pub(super) async fn show_sign_in(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let query = or_account(&query);
+    let query = query_or_account(&query);
     let (visitor, is_ours) = (SignInContext::in_browser(&app, peer.ip(), &headers), own_page(query).is_some());
     if is_ours && let Some(redirect) = enrolment::after_session(&app, visitor, query).await {
         return redirect;
     }
-    // People with a session were sent here to sign in once more. For one of our pages their name is filled in. For an
+    // Users with a session were sent here to sign in once more. For one of our pages their name is filled in. For an
     // app, the session only spares users without a password the password field.
     let session = session::open(&app, &headers, peer.ip().to_string()).await.ok();
     let session = session.filter(|session| is_ours || app.handle.view().is_passkey_only(&session.user));
@@ -181,7 +181,7 @@ pub(super) async fn show(
         is_signed_in: true,
     });
     let mut response = filled_page(&app, peer, query, typed, None).await;
-    for forget in visitor.forget_ticket().await.into_iter().chain(enrolment::forget(&app, visitor)) {
+    for forget in visitor.forget_ticket().await.into_iter().chain(enrolment::clear_ticket_cookie(&app, visitor)) {
         response.headers_mut().append(SET_COOKIE, forget);
     }
     response
@@ -205,10 +205,10 @@ pub(in crate::http) async fn restart_sign_in(
     if own_page(query) == Some(link::PAGE) {
         return see_other(&first_step(app, query));
     }
-    page(app, peer, query, "", Some(app.text.sign_in.too_late())).await
+    render_sign_in(app, peer, query, "", Some(app.text.sign_in.too_late())).await
 }
 
-pub(in crate::http) async fn page(
+pub(in crate::http) async fn render_sign_in(
     app: &PageContext,
     peer: ConnectInfo<SocketAddr>,
     query: &str,
@@ -239,7 +239,7 @@ async fn filled_page(
     let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
         let site = app.site();
         let letter = client.map(|client| initial_of(&client.name)).unwrap_or_default();
-        let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
+        let refuse = format!("{}/authorize?{}", site.root, Authorize::denial_query(query));
         let view = app.handle.view();
         let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
         let is_linked =
@@ -250,7 +250,7 @@ async fn filled_page(
         let upstreams = if asks_password { view.upstreams().collect() } else { linked };
         let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
         let (problem, stay_days) = (problem.clone(), (view.stay_ttl().as_secs() / 86_400) as usize);
-        let has_mail = app.mailer.is_there();
+        let has_mail = app.mailer.is_configured();
         let page = SignInPage {
             site,
             app: client,
@@ -269,13 +269,13 @@ async fn filled_page(
             stay_days,
         };
         let response = if page.problem.is_some() { reject_form(&page) } else { render(&page) };
-        with_logo(response, client)
+        render_with_logo(response, client)
     };
     if own_page(query).is_some() {
         return form(None, query, username, is_signed_in);
     }
     let question = Authorize::new(query, None);
-    match app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await {
+    match app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await {
         Ok((Authorization::SignIn { app: client, request, hint }, _)) => {
             let hint = hint.as_deref().unwrap_or_default();
             // An app that names another user gets the full form.
@@ -298,12 +298,12 @@ async fn sign_in(
 ) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (query, username) = (or_account(field("request")), field("username"));
+    let (query, username) = (query_or_account(field("request")), field("username"));
     let password = Zeroizing::new(field("password").to_owned());
     let app = app.for_request(query);
     let text = &app.text.sign_in;
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
-        return Ok(page(&app, peer, query, "", Some(text.wrong())).await);
+        return Ok(render_sign_in(&app, peer, query, "", Some(text.wrong())).await);
     }
     if drops_secure_cookies(&app, &headers) {
         return Ok(https_required_page(&app, query));
@@ -311,7 +311,7 @@ async fn sign_in(
     let stays = form.get("stay").is_some();
     let again =
         |problem| filled_page(&app, peer, query, SignInInput { username, stays, is_signed_in: false }, Some(problem));
-    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers).staying(stays);
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers).with_stay_signed_in(stays);
     let entry = match visitor.log_in(username, password).await {
         Ok(Ok(entry)) => entry,
         Ok(Err(LoginFault::BadCredentials)) => return Ok(again(text.wrong()).await),
@@ -333,24 +333,25 @@ async fn sign_in(
         entry => entry,
     };
     Ok(match entry {
-        SignInStep::Complete(session, cookies) => signed_in(&app, query, session, cookies).await,
+        SignInStep::Complete(session, cookies) => signed_in_page(&app, query, session, cookies).await,
         SignInStep::NeedsSecondFactor(ticket) => second_factor::begin(&app, query, &ticket, stays),
     })
 }
 
-/// The page that goes on after somebody signed in.
-pub(in crate::http) async fn signed_in(
+/// The page that continues automatically after a sign-in.
+pub(in crate::http) async fn signed_in_page(
     app: &PageContext,
     query: &str,
     session: Session,
     cookies: Cookies,
 ) -> Response {
     let mut response = continue_to(app, app.text.sign_in.done(), next_url(app, query, session).await);
-    cookies.set(response.headers_mut());
+    cookies.append_to(response.headers_mut());
     response
 }
 
-/// The address at which people go on after they signed in: the request of the app that sent them, or a page of ours.
+/// The URL at which users continue after signing in: the request of the app that sent them, or one of this server's
+/// pages.
 pub(in crate::http) async fn next_url(app: &PageContext, query: &str, session: Session) -> String {
     let root = app.site().root;
     if query.is_empty() {
@@ -361,12 +362,13 @@ pub(in crate::http) async fn next_url(app: &PageContext, query: &str, session: S
     }
     let actor = Actor::User(session.user.clone());
     let confirm = ConfirmSignIn { query: query.to_owned(), session };
-    let proven = app.ask(actor, confirm, None).await.ok().and_then(|(proven, _)| proven);
+    let proven = app.execute(actor, confirm, None).await.ok().and_then(|(proven, _)| proven);
     format!("{root}/authorize?{}", proven.as_deref().unwrap_or(query))
 }
 
-/// The query, or one that leads to the account page if there is none: people may open the sign-in page from a bookmark.
-pub(in crate::http) fn or_account(query: &str) -> &str {
+/// The query, or one that leads to the account page if there is none: users may open the sign-in page from a
+/// bookmark.
+pub(in crate::http) fn query_or_account(query: &str) -> &str {
     if query.is_empty() { "to=/ui/account" } else { query }
 }
 
@@ -375,25 +377,25 @@ const AMPERSAND_ESCAPE: char = ';';
 
 /// The page of ours to which a query such as `to=/ui/account` leads, with [`AMPERSAND_ESCAPE`] in its address. It never leads elsewhere.
 pub(in crate::http) fn own_page(query: &str) -> Option<&str> {
-    let is_of_page = |letter| is_plain(letter) || letter == AMPERSAND_ESCAPE;
+    let is_of_page = |letter| is_safe_url_char(letter) || letter == AMPERSAND_ESCAPE;
     query.strip_prefix("to=").filter(|page| page.starts_with("/ui/") && page.chars().all(is_of_page))
 }
 
-fn is_plain(letter: char) -> bool {
+fn is_safe_url_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "/-_.~%=?+".contains(letter)
 }
 
-/// Sends somebody to sign in, and then to this page of ours, with its query string.
+/// Redirects a user to sign in, and then to this page of the server, with its query string.
 pub(in crate::http) fn sign_in_for(app: &PageContext, page: &str) -> Response {
     let encoded = page.bytes().map(|byte| match char::from(byte) {
         '&' => AMPERSAND_ESCAPE.to_string(),
-        letter if is_plain(letter) => letter.to_string(),
+        letter if is_safe_url_char(letter) => letter.to_string(),
         _ => format!("%{byte:02X}"),
     });
     see_other(&format!("{}/ui/sign-in?to={}", app.site().root, encoded.collect::<String>()))
 }
 
-/// The page for signing out, to which apps may send people (OpenID Connect RP-Initiated Logout).
+/// The page for signing out, to which apps may send users (OpenID Connect RP-Initiated Logout).
 async fn confirm_sign_out(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
@@ -403,7 +405,7 @@ async fn confirm_sign_out(
     let query = query.unwrap_or_default();
     let answer = evaluate_logout(&app, peer, &query, &headers).await;
     if matches!(answer, Ok(LogoutOutcome::Ask(_) | LogoutOutcome::AtOnce(_, None))) {
-        app.note_rejected_logout_redirect(peer.ip(), &query).await;
+        app.audit_rejected_logout_redirect(peer.ip(), &query).await;
     }
     match answer {
         Ok(LogoutOutcome::Ask(session)) => {
@@ -448,11 +450,11 @@ async fn evaluate_logout(
     query: &str,
     headers: &HeaderMap,
 ) -> Result<LogoutOutcome, Unavailable> {
-    let question = SignOut { query: query.to_owned(), cookie: cookie_of(app, headers) };
-    Ok(app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await?.0)
+    let question = SignOut { query: query.to_owned(), cookie: read_session_cookie(app, headers) };
+    Ok(app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await?.0)
 }
 
-/// Ends a session, and leads back to the app that asked for it, or says that nobody is signed in.
+/// Ends a session, and redirects to the app that requested it, or shows the signed-out page.
 pub(in crate::http) async fn finish_sign_out(
     app: &PageContext,
     session: Option<Session>,
@@ -462,7 +464,7 @@ pub(in crate::http) async fn finish_sign_out(
         Some(redirect) => see_other(&redirect.address),
         None => render(&SignedOutPage { site: app.site(), back: None }),
     };
-    end(app, session, last).await
+    end_session_and_respond(app, session, last).await
 }
 
 /// Ends a session, and confirms it on a page. The page has a link to the app, if the request names an address that is
@@ -473,16 +475,16 @@ async fn stay_signed_out(
     session: Option<Session>,
     query: String,
 ) -> Response {
-    let found = app.ask(Actor::Anonymous(peer.ip().to_string()), FindLogoutRedirect { query }, None).await;
+    let found = app.execute(Actor::Anonymous(peer.ip().to_string()), FindLogoutRedirect { query }, None).await;
     let back = found.ok().and_then(|(back, _)| back);
-    end(app, session, render(&SignedOutPage { site: app.site(), back })).await
+    end_session_and_respond(app, session, render(&SignedOutPage { site: app.site(), back })).await
 }
 
-/// Ends a session before its browser gets this answer.
-async fn end(app: &PageContext, session: Option<Session>, mut last: Response) -> Response {
+/// Ends a session before its browser receives this response.
+async fn end_session_and_respond(app: &PageContext, session: Option<Session>, mut last: Response) -> Response {
     if let Some(session) = session {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        match app.ask(Actor::User(session.user), question, app.sign_out_concern()).await {
+        match app.execute(Actor::User(session.user), question, app.sign_out_concern()).await {
             Ok((Ok(()), _)) => app.notify_logout(session.sid),
             Ok((Err(refusal), _)) => return unavailable_page(app, &refusal.to_string()),
             Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
@@ -492,7 +494,7 @@ async fn end(app: &PageContext, session: Option<Session>, mut last: Response) ->
     kerberos::mark_signed_out(app, last)
 }
 
-pub(in crate::http) async fn asset(Path(name): Path<String>) -> Response {
+pub(in crate::http) async fn serve_asset(Path(name): Path<String>) -> Response {
     let (content_type, bytes) = match name.as_str() {
         "symbolon.css" => ("text/css", &include_bytes!("../../../templates/assets/symbolon.css")[..]),
         "go.js" => ("text/javascript", &include_bytes!("../../../templates/assets/go.js")[..]),

@@ -22,7 +22,7 @@ use symbolon_server_base::telemetry::SignInMethod;
 use super::session::{CallerSession, open};
 use super::shown_user;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{continue_to, or_account, own_page, page, sign_in_for, signed_in};
+use super::sign_in_pages::{continue_to, own_page, query_or_account, render_sign_in, sign_in_for, signed_in_page};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::unavailable_page;
@@ -54,7 +54,7 @@ struct UpstreamPage<'a> {
     action: Option<String>,
 }
 
-/// Redirects to the provider. The query is that of the request with which the person goes on afterwards.
+/// Redirects to the provider. The query is that of the request with which the user continues afterwards.
 async fn redirect_to_provider(
     app: PageContext,
     Path(upstream): Path<String>,
@@ -63,11 +63,11 @@ async fn redirect_to_provider(
 ) -> Response {
     let request = query.unwrap_or_default();
     let question = StartUpstreamSignIn { upstream, request: request.clone(), ties: None };
-    match app.ask(actor(peer), question, None).await {
+    match app.execute(anonymous_actor(peer), question, None).await {
         Ok((Ok(UpstreamRedirect { address, cookie }), _)) => {
             with_cookie(see_other(&address), state_cookie(&app, &cookie, STATE_MAX_AGE_S))
         }
-        Ok((Err(fault), _)) => failed(&app, peer, Some(&request), fault).await,
+        Ok((Err(fault), _)) => failure_page(&app, peer, Some(&request), fault).await,
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
@@ -81,11 +81,12 @@ async fn callback(
     headers: HeaderMap,
 ) -> Response {
     let Ok(answer) = Form::parse(query.unwrap_or_default().as_bytes()) else {
-        return failed(&app, peer, None, UpstreamFault::Damaged).await;
+        return failure_page(&app, peer, None, UpstreamFault::Damaged).await;
     };
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
     let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(STATE_COOKIE) };
-    let UpstreamCallbackResult { request, ties, who } = match app.ask(actor(peer), question, None).await {
+    let UpstreamCallbackResult { request, ties, who } = match app.execute(anonymous_actor(peer), question, None).await
+    {
         Ok((returned, _)) => returned,
         Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
     };
@@ -96,10 +97,10 @@ async fn callback(
         Ok(who) => finish_link(&app, peer, &headers, &ties, who).await,
         Err(fault) => {
             if ties.is_empty() {
-                app.meters.sign_in(SignInMethod::Provider, cause(fault));
+                app.meters.sign_in(SignInMethod::Provider, failure_label(fault));
             }
-            app.note_refusal(&actor(peer), UpstreamCallback::NAME, upstream, &fault.to_string());
-            failed(&app, peer, request.filter(|_| ties.is_empty()), fault).await
+            app.audit_refusal(&anonymous_actor(peer), UpstreamCallback::NAME, upstream, &fault.to_string());
+            failure_page(&app, peer, request.filter(|_| ties.is_empty()), fault).await
         }
     };
     // The code is used up in any case, so its cookie is deleted.
@@ -123,7 +124,7 @@ async fn form_post_callback(app: PageContext, Path(upstream): Path<String>, body
     see_other(&format!("{}/ui/upstream/{upstream}/back?{query}", app.site().root))
 }
 
-/// Signs in the person for whom the provider vouches.
+/// Signs in the user for whom the provider vouches.
 async fn sign_in(
     app: &PageContext,
     visitor: SignInContext<'_>,
@@ -134,7 +135,7 @@ async fn sign_in(
     warn_of_missing_groups(app, &who);
     let (actor, question) = (visitor.actor(), LogInFromUpstream(who));
     let subject = question.subject();
-    let mut answer = match app.ask(actor.clone(), question, None).await {
+    let mut answer = match app.execute(actor.clone(), question, None).await {
         Ok((answer, _)) => answer,
         Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
     };
@@ -151,22 +152,24 @@ async fn sign_in(
         with_cookie(continue_to(app, app.text.common.one_moment(), next), ticket)
     };
     match answer {
-        Ok(FirstFactorResult::In(logged_in)) => match visitor.complete(logged_in, LogInFromUpstream::NAME).await {
-            Ok(SignInStep::Complete(session, cookies)) => signed_in(app, request, session, cookies).await,
-            Ok(SignInStep::NeedsSecondFactor(ticket)) => second_step(&ticket),
-            Err(error) => unavailable_page(app, &error.message),
-        },
+        Ok(FirstFactorResult::In(logged_in)) => {
+            match visitor.complete_sign_in(logged_in, LogInFromUpstream::NAME).await {
+                Ok(SignInStep::Complete(session, cookies)) => signed_in_page(app, request, session, cookies).await,
+                Ok(SignInStep::NeedsSecondFactor(ticket)) => second_step(&ticket),
+                Err(error) => unavailable_page(app, &error.message),
+            }
+        }
         Ok(FirstFactorResult::Half(ticket)) => second_step(&ticket.0),
         Err(fault) => {
-            app.meters.sign_in(SignInMethod::Provider, cause(fault));
-            app.note_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
-            failed(app, peer, Some(request), fault).await
+            app.meters.sign_in(SignInMethod::Provider, failure_label(fault));
+            app.audit_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
+            failure_page(app, peer, Some(request), fault).await
         }
     }
 }
 
-/// Whether a signed-in person was sent to the provider for a fresh sign-in, and the provider cannot prove one. They would be sent there again and
-/// again.
+/// Whether a signed-in user was sent to the provider for a fresh sign-in, and the provider cannot prove one. They
+/// would be sent there again and again.
 async fn is_stale_again(app: &PageContext, visitor: SignInContext<'_>, request: &str, session: &Session) -> bool {
     let is_fresh = session.may_change(&app.handle.view(), app.now());
     if is_fresh || own_page(request).is_none() {
@@ -200,7 +203,7 @@ fn warn_of_missing_groups(app: &App, who: &ExternalIdentity) {
     }
 }
 
-/// Asks a signed-in person whether to link an account at the provider to their user. People who did not sign in just now do so first.
+/// Asks a signed-in user whether to link an upstream account to their own. This requires a recent sign-in.
 async fn confirm_link(
     app: PageContext,
     Path(name): Path<String>,
@@ -222,7 +225,7 @@ async fn confirm_link(
     render(&UpstreamPage { site, headline: text.confirm(), lead, action })
 }
 
-/// Accepts the person's confirmation, and redirects to the provider.
+/// Accepts the user's confirmation, and redirects to the provider.
 async fn start_link(
     app: PageContext,
     Path(upstream): Path<String>,
@@ -233,7 +236,10 @@ async fn start_link(
         return refused.into_response();
     }
     let actor = Actor::User(session.user.clone());
-    match app.ask(actor, StartUpstreamSignIn { upstream, request: String::new(), ties: Some(session) }, None).await {
+    match app
+        .execute(actor, StartUpstreamSignIn { upstream, request: String::new(), ties: Some(session) }, None)
+        .await
+    {
         Ok((Ok(UpstreamRedirect { address, cookie }), _)) => with_cookie(
             continue_to(&app, app.text.common.one_moment(), address),
             state_cookie(&app, &cookie, STATE_MAX_AGE_S),
@@ -269,8 +275,8 @@ async fn finish_link(
     }
 }
 
-/// Says why nobody was signed in: on the sign-in page if possible, where people can try another way.
-async fn failed(
+/// Explains a failed sign-in: on the sign-in page if possible, where users can try another method.
+async fn failure_page(
     app: &PageContext,
     peer: ConnectInfo<SocketAddr>,
     request: Option<&str>,
@@ -279,7 +285,7 @@ async fn failed(
     match request {
         _ if fault == UpstreamFault::NotReady => unavailable_page(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            page(app, peer, or_account(request), "", Some(describe_fault(&app.text, fault))).await
+            render_sign_in(app, peer, query_or_account(request), "", Some(describe_fault(&app.text, fault))).await
         }
         _ => error_page(app, fault),
     }
@@ -292,7 +298,7 @@ fn error_page(app: &PageContext, fault: UpstreamFault) -> Response {
 }
 
 /// The metric label for a failed upstream sign-in.
-fn cause(fault: UpstreamFault) -> &'static str {
+fn failure_label(fault: UpstreamFault) -> &'static str {
     match fault {
         UpstreamFault::Unknown => "unknown_provider",
         UpstreamFault::Damaged => "damaged",
@@ -321,7 +327,7 @@ fn describe_fault(texts: &Texts, fault: UpstreamFault) -> SafeHtml<'_> {
         UpstreamFault::Stale => text.stale(),
         UpstreamFault::Declined => text.declined(),
         UpstreamFault::Unreachable => text.unreachable(),
-        UpstreamFault::Untrue(reason) => text.untrue(&*texts.say(reason)),
+        UpstreamFault::Untrue(reason) => text.untrue(&*texts.localize_text(reason)),
         UpstreamFault::Stranger => text.stranger(),
         UpstreamFault::NotAllowed => text.not_allowed(),
         UpstreamFault::Disabled => text.disabled(),
@@ -336,7 +342,7 @@ fn describe_fault(texts: &Texts, fault: UpstreamFault) -> SafeHtml<'_> {
     }
 }
 
-fn actor(ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Actor {
+fn anonymous_actor(ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Actor {
     Actor::Anonymous(peer.ip().to_string())
 }
 

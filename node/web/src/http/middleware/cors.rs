@@ -24,7 +24,7 @@ pub(in crate::http) fn is_open(path: &str) -> bool {
 }
 
 /// Makes a response readable. The headers do not depend on the request, because a cache may serve it to any page.
-pub(in crate::http) fn allow(headers: &mut HeaderMap) {
+pub(in crate::http) fn allow_any_origin(headers: &mut HeaderMap) {
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     let exposed = HeaderValue::from_static("dpop-nonce, www-authenticate, retry-after");
     headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
@@ -38,7 +38,7 @@ pub(in crate::http) struct CredentialedCors {
 }
 
 impl CredentialedCors {
-    pub(in crate::http) fn of<B>(request: &Request<B>) -> CredentialedCors {
+    pub(in crate::http) fn from_request<B>(request: &Request<B>) -> CredentialedCors {
         // Unlike a cookie, a client certificate that a browser presents has an effect on these endpoints.
         let has_certificate = request.extensions().get::<Arc<ClientCertificate>>().is_some();
         let header = |name| request.headers().get(name).cloned();
@@ -47,7 +47,7 @@ impl CredentialedCors {
     }
 
     /// Replaces the wildcards that [`allow`] and [`preflight`] have set.
-    pub(in crate::http) fn allow(self, response: &mut HeaderMap) {
+    pub(in crate::http) fn allow_credentials(self, response: &mut HeaderMap) {
         response.append(VARY, HeaderValue::from_static("origin"));
         let Some(origin) = self.origin else { return };
         response.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);

@@ -32,7 +32,7 @@ pub(in crate::http) struct ErrorContent {
     pub(in crate::http) reason: Box<Message>,
 }
 
-/// Whether somebody reads the answer in a browser. Scripts of pages, and other programs, want JSON.
+/// Whether a browser displays the response to a user. Scripts and other programs expect JSON.
 pub(in crate::http) fn accepts_html(headers: &HeaderMap) -> bool {
     let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     accepts.flat_map(|all| all.split(',')).any(|kind| kind.trim().starts_with("text/html"))
@@ -55,7 +55,7 @@ impl ApiError {
         self.message.strip_prefix(field)?.strip_prefix(": ")
     }
 
-    pub(in crate::http) fn retry(self) -> ApiError {
+    pub(in crate::http) fn retryable(self) -> ApiError {
         ApiError { retry: true, ..self }
     }
 }
@@ -74,7 +74,7 @@ impl From<Refusal> for ApiError {
             Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent | UserDenial::NotRecentForApp) => {
                 ApiError::with_message(403, "sign_in_again", message)
             }
-            Refusal::Unavailable => ApiError::with_message(503, "unavailable", message).retry(),
+            Refusal::Unavailable => ApiError::with_message(503, "unavailable", message).retryable(),
             Refusal::Invalid(_) => ApiError::with_message(400, "invalid", message),
         }
     }
@@ -84,8 +84,8 @@ impl From<Unavailable> for ApiError {
     fn from(unavailable: Unavailable) -> ApiError {
         let message = unavailable.to_string();
         match unavailable {
-            Unavailable::Busy => ApiError::new(503, "busy", message).retry(),
-            Unavailable::Down(_) | Unavailable::Unheard => ApiError::new(503, "unavailable", message).retry(),
+            Unavailable::Busy => ApiError::new(503, "busy", message).retryable(),
+            Unavailable::Down(_) | Unavailable::Unheard => ApiError::new(503, "unavailable", message).retryable(),
         }
     }
 }
@@ -98,10 +98,10 @@ impl From<LoginFault> for ApiError {
             LoginFault::WrongCode => ApiError::with_message(401, "bad_code", message),
             LoginFault::TooLate => ApiError::with_message(401, "too_late", message),
             LoginFault::Passkey(_) => ApiError::with_message(401, "bad_passkey", message),
-            LoginFault::DirectorySilent => ApiError::with_message(503, "directory_silent", message).retry(),
+            LoginFault::DirectorySilent => ApiError::with_message(503, "directory_silent", message).retryable(),
             LoginFault::MustChange => ApiError::with_message(403, "password_must_change", message),
             LoginFault::Ended => ApiError::with_message(403, "account_ended", message),
-            LoginFault::NotReady => ApiError::with_message(503, "unavailable", message).retry(),
+            LoginFault::NotReady => ApiError::with_message(503, "unavailable", message).retryable(),
         }
     }
 }
@@ -122,7 +122,7 @@ impl From<SessionFault> for ApiError {
     fn from(fault: SessionFault) -> ApiError {
         match fault {
             SessionFault::Void(_) => ApiError::new(401, "invalid_session", fault.to_string()),
-            SessionFault::NotYet => ApiError::new(503, "unavailable", fault.to_string()).retry(),
+            SessionFault::NotYet => ApiError::new(503, "unavailable", fault.to_string()).retryable(),
         }
     }
 }
@@ -143,7 +143,7 @@ impl IntoResponse for ApiError {
         });
         let body = ErrorBody { error: self.error.to_owned(), message: self.message.clone(), reason };
         let mut response = Json(body).into_response();
-        *response.status_mut() = status(self.status);
+        *response.status_mut() = status_code(self.status);
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if self.retry {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(RETRY_S));
@@ -167,7 +167,7 @@ impl IntoResponse for OAuthFailure {
     fn into_response(self) -> Response {
         let OAuthFailure { error, realm } = self;
         let mut response = Json(&error).into_response();
-        *response.status_mut() = status(error.status);
+        *response.status_mut() = status_code(error.status);
         let headers = response.headers_mut();
         no_store(headers);
         if let Some(challenge) = error.www_authenticate(&realm).and_then(|text| HeaderValue::try_from(text).ok()) {
@@ -186,6 +186,6 @@ pub(in crate::http) fn no_store(headers: &mut HeaderMap) {
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));
 }
 
-fn status(code: u16) -> StatusCode {
+fn status_code(code: u16) -> StatusCode {
     StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

@@ -24,19 +24,19 @@ pub(in crate::http) struct Limiter<Caller> {
     /// The size of a full bucket.
     burst: u64,
     key: LimitKey,
-    table: Mutex<Table>,
+    table: Mutex<BucketTable>,
     caller: PhantomData<fn(Caller)>,
 }
 
 /// The buckets that are in use. An absent bucket is full, so an unused limiter allocates nothing.
 #[derive(Default)]
-struct Table {
+struct BucketTable {
     /// When each bucket will be full again.
     full_at: BTreeMap<u64, u64>,
     len_after_pruning: usize,
 }
 
-impl Table {
+impl BucketTable {
     fn set(&mut self, bucket: u64, full_at: u64, now: Tick) {
         if self.full_at.len() >= MIN_PRUNE_LEN.max(2 * self.len_after_pruning) {
             self.full_at.retain(|_, full_at| *full_at > now.0);
@@ -57,8 +57,8 @@ impl<Caller: Hash> Limiter<Caller> {
     }
 
     /// Takes a token, if there is one. One comes back after `refill_ms`.
-    pub(in crate::http) fn allows(&self, caller: Caller, refill_ms: u64, now: Tick) -> bool {
-        let (bucket, mut table) = self.find(&caller);
+    pub(in crate::http) fn try_acquire(&self, caller: Caller, refill_ms: u64, now: Tick) -> bool {
+        let (bucket, mut table) = self.lock_bucket(&caller);
         let full_at = table.get(bucket, now) + refill_ms;
         let allowed = full_at <= now.0 + self.burst * refill_ms;
         if allowed {
@@ -69,7 +69,7 @@ impl<Caller: Hash> Limiter<Caller> {
 
     /// Returns a token to the bucket, for an attempt that should not count.
     pub(in crate::http) fn refund(&self, caller: &Caller, refill_ms: u64) {
-        let (bucket, mut table) = self.find(caller);
+        let (bucket, mut table) = self.lock_bucket(caller);
         if let Some(full_at) = table.full_at.get_mut(&bucket) {
             *full_at = full_at.saturating_sub(refill_ms);
         }
@@ -77,19 +77,19 @@ impl<Caller: Hash> Limiter<Caller> {
 
     /// When the caller has a token again; `None` if there is one now.
     pub(in crate::http) fn next_token(&self, caller: &Caller, refill_ms: u64, now: Tick) -> Option<Tick> {
-        let (bucket, table) = self.find(caller);
+        let (bucket, table) = self.lock_bucket(caller);
         let next = (table.get(bucket, now) + refill_ms).saturating_sub(self.burst * refill_ms);
         (next > now.0).then_some(Tick(next))
     }
 
     /// Makes the caller's bucket full no earlier than `full_at`.
     pub(in crate::http) fn drain_until(&self, caller: &Caller, full_at: Tick, now: Tick) {
-        let (bucket, mut table) = self.find(caller);
+        let (bucket, mut table) = self.lock_bucket(caller);
         let full_at = table.get(bucket, now).max(full_at.0);
         table.set(bucket, full_at, now);
     }
 
-    fn find(&self, caller: &Caller) -> (u64, MutexGuard<'_, Table>) {
+    fn lock_bucket(&self, caller: &Caller) -> (u64, MutexGuard<'_, BucketTable>) {
         let mut hasher = KeyedHasher(Sha256::new_with_prefix(self.key.0));
         caller.hash(&mut hasher);
         (hasher.finish() % BUCKETS, self.table.lock().unwrap_or_else(PoisonError::into_inner))
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn empty_bucket_stays_empty_while_many_other_callers_arrive() {
         let limiter = Limiter::new(2, KEY);
-        let allows = |caller: u32, now| limiter.allows(caller, REFILL_MS, Tick(now));
+        let allows = |caller: u32, now| limiter.try_acquire(caller, REFILL_MS, Tick(now));
         assert_eq!([allows(0, 0), allows(0, 0), allows(0, 0)], [true, true, false]);
         let admitted = (1..=20_000).filter(|caller| allows(*caller, 1)).count();
         assert!(admitted > 19_900, "{admitted}");
@@ -132,14 +132,14 @@ mod tests {
     fn refilled_buckets_release_their_memory() {
         let limiter = Limiter::new(1, KEY);
         for caller in 0..4 * MIN_PRUNE_LEN as u64 {
-            assert!(limiter.allows(caller, REFILL_MS, Tick(caller * REFILL_MS)));
+            assert!(limiter.try_acquire(caller, REFILL_MS, Tick(caller * REFILL_MS)));
         }
-        assert!(limiter.find(&0).1.full_at.len() <= MIN_PRUNE_LEN);
+        assert!(limiter.lock_bucket(&0).1.full_at.len() <= MIN_PRUNE_LEN);
     }
 
     #[test]
     fn bucket_depends_on_the_key_and_is_within_the_table() {
-        let bucket = |key| Limiter::new(1, key).find(&"eva").0;
+        let bucket = |key| Limiter::new(1, key).lock_bucket(&"eva").0;
         assert_eq!(bucket(KEY), bucket(KEY));
         assert_ne!(bucket(KEY), bucket(LimitKey([8; 16])));
         assert!(bucket(KEY) < BUCKETS);

@@ -1,6 +1,6 @@
-//! Protection against cross-site request forgery: whether a form comes from a page of this server. Browsers send the origin of the page (`Origin`)
-//! and how it relates to this server (`Sec-Fetch-Site`), and no page can change these headers. Some proxies do, so a refusal says what they have to
-//! change.
+//! Protects against cross-site request forgery (CSRF) by checking that a form comes from a page of this server.
+//! Browsers send the page's origin (`Origin`) and its relation to this server (`Sec-Fetch-Site`), and no page can
+//! change these headers. Some proxies do, so the error explains how to fix the proxy.
 
 use std::sync::Arc;
 
@@ -28,16 +28,17 @@ impl FromRequestParts<Arc<App>> for SameOrigin {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<SameOrigin, ApiError> {
-        match is_ours(&parts.headers, &app.origin) {
+        match is_own_origin(&parts.headers, &app.origin) {
             true => Ok(SameOrigin),
             false => Err(cross_origin_error(app, &parts.headers)),
         }
     }
 }
 
-/// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts the origin of `Host` as well,
-/// since people may open a node by another address. The origin `null` says nothing, and then `Sec-Fetch-Site` has to be `same-origin`.
-fn is_ours(headers: &HeaderMap, own: &str) -> bool {
+/// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts
+/// the origin of `Host` as well, since users may open a node by another address. The origin `null` says nothing, and
+/// then `Sec-Fetch-Site` has to be `same-origin`.
+fn is_own_origin(headers: &HeaderMap, own: &str) -> bool {
     let sites = headers.get_all(SEC_FETCH_SITE);
     if !sites.iter().all(|site| site == "same-origin" || site == "none") {
         return false;
@@ -55,7 +56,7 @@ fn is_ours(headers: &HeaderMap, own: &str) -> bool {
 /// plain HTTP. Browsers make an exception for their own machine.
 pub(in crate::http) fn drops_secure_cookies(app: &App, headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
-    origin.starts_with("http://") && app.origin.starts_with("https://") && !uri::is_on_this_machine(origin)
+    origin.starts_with("http://") && app.origin.starts_with("https://") && !uri::is_loopback_or_private_scheme(origin)
 }
 
 /// The refusal, which also names what a proxy has to change.
@@ -76,7 +77,7 @@ fn cross_origin_error(app: &App, headers: &HeaderMap) -> ApiError {
 
 /// Logs a rejected cross-origin form. The cause may be a proxy, which only the operator can fix.
 pub(in crate::http) fn log_rejection(app: &App, told: &ErrorContent) {
-    if told.error == FOREIGN_ORIGIN && app.foreign_forms.allows((), LINE_REFILL_MS, app.clock.now().tick) {
+    if told.error == FOREIGN_ORIGIN && app.foreign_forms.try_acquire((), LINE_REFILL_MS, app.clock.now().tick) {
         tracing::warn!(why = told.message, "rejected a cross-origin form submission");
     }
 }

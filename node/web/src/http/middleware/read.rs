@@ -1,4 +1,4 @@
-//! Bodies, content types and query strings, each read once, within bounds and in bounded time.
+//! Reads and parses request bodies, content types and query strings, with size and time limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -62,7 +62,7 @@ pub(in crate::http) async fn body(body: Body, limit: usize) -> Result<Bytes, Bod
 }
 
 impl BodyError {
-    pub(in crate::http) fn status_and_sentence(&self) -> (u16, &'static str) {
+    pub(in crate::http) fn status_and_message(&self) -> (u16, &'static str) {
         match self {
             BodyError::TooLarge => (413, "the request body is too large"),
             BodyError::TooSlow => (408, "timed out reading the request body"),
@@ -73,7 +73,7 @@ impl BodyError {
 
 impl From<BodyError> for ApiError {
     fn from(unread: BodyError) -> ApiError {
-        let (status, sentence) = unread.status_and_sentence();
+        let (status, sentence) = unread.status_and_message();
         let name = match unread {
             BodyError::TooLarge => "too_large",
             BodyError::TooSlow => "timeout",
@@ -84,7 +84,7 @@ impl From<BodyError> for ApiError {
 }
 
 /// Whether the content type, ignoring its parameters, is `wanted`.
-pub(in crate::http) fn is_type(headers: &HeaderMap, wanted: &str) -> bool {
+pub(in crate::http) fn has_content_type(headers: &HeaderMap, wanted: &str) -> bool {
     let Some(value) = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()) else { return false };
     value.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(wanted)
 }
@@ -241,7 +241,7 @@ impl<'de> Visitor<'de> for UniqueFields {
 
 /// Reads a body that is declared as JSON and begins like an object.
 async fn json_object(request: Request, limit: usize) -> Result<Bytes, ApiError> {
-    if !is_type(request.headers(), "application/json") {
+    if !has_content_type(request.headers(), "application/json") {
         return Err(ApiError::new(415, "unsupported_media_type", "Content-Type must be application/json"));
     }
     let bytes = body(request.into_body(), limit).await?;
@@ -287,34 +287,34 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
 /// `timeout_ms` alone waits for the reachable peers.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct Wait {
-    #[serde(default, deserialize_with = "holders")]
+pub(in crate::http) struct WaitParams {
+    #[serde(default, deserialize_with = "deserialize_acks")]
     wait: Option<RequiredAcks>,
     timeout_ms: Option<u64>,
 }
 
-impl Wait {
+impl WaitParams {
     /// The write concern that a form asks for: nothing, a number, `majority` or `all`. Forms of the console ask for none.
-    pub(in crate::http) fn from_form(choice: Option<&str>) -> Wait {
+    pub(in crate::http) fn from_form(choice: Option<&str>) -> WaitParams {
         let wait = match choice {
             Some("all") => Some(RequiredAcks::All),
             Some("majority") => Some(RequiredAcks::Majority),
             other => other.and_then(|count| count.parse().ok()).map(RequiredAcks::AtLeast),
         };
-        Wait { wait, timeout_ms: None }
+        WaitParams { wait, timeout_ms: None }
     }
 
     /// Defaults to a short wait for reachable peers, because the next page shows which nodes hold the change.
-    pub(in crate::http) fn or_page_default(self) -> Wait {
+    pub(in crate::http) fn or_page_default(self) -> WaitParams {
         match self.wait {
             None | Some(RequiredAcks::Reachable) => {
-                Wait { wait: Some(RequiredAcks::Reachable), timeout_ms: Some(PAGE_WAIT.as_millis() as u64) }
+                WaitParams { wait: Some(RequiredAcks::Reachable), timeout_ms: Some(PAGE_WAIT.as_millis() as u64) }
             }
             Some(_) => self,
         }
     }
 
-    pub(in crate::http) fn concern(&self) -> Option<WriteConcern> {
+    pub(in crate::http) fn write_concern(&self) -> Option<WriteConcern> {
         let within = self.timeout_ms.map_or(DEFAULT_WAIT, Duration::from_millis).min(MAX_WAIT);
         self.wait.or(self.timeout_ms.map(|_| RequiredAcks::Reachable)).map(|holders| WriteConcern { holders, within })
     }
@@ -325,12 +325,12 @@ impl Wait {
     }
 
     /// Defaults to a brief wait for reachable peers, for changes that revoke access.
-    pub(in crate::http) fn or_brief(self) -> Wait {
+    pub(in crate::http) fn or_brief(self) -> WaitParams {
         match self.wait {
             Some(_) => mutate!(WaitTimeoutIgnored, self, {
-                Wait { timeout_ms: Some(BRIEF_WAIT.as_millis() as u64), ..self }
+                WaitParams { timeout_ms: Some(BRIEF_WAIT.as_millis() as u64), ..self }
             }),
-            None => Wait {
+            None => WaitParams {
                 wait: Some(RequiredAcks::Reachable),
                 timeout_ms: self.timeout_ms.or(Some(BRIEF_WAIT.as_millis() as u64)),
             },
@@ -338,7 +338,7 @@ impl Wait {
     }
 }
 
-fn holders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RequiredAcks>, D::Error> {
+fn deserialize_acks<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RequiredAcks>, D::Error> {
     let text = String::deserialize(deserializer)?;
     match text.as_str() {
         "all" => Ok(Some(RequiredAcks::All)),

@@ -10,7 +10,7 @@ pub(in crate::http) fn to_json(body: impl Serialize) -> axum::Json<Value> {
 }
 
 /// The fields of a value that serializes as an object, for a flattened map.
-pub(in crate::http) fn fields_of(object: impl Serialize) -> Map<String, Value> {
+pub(in crate::http) fn to_fields(object: impl Serialize) -> Map<String, Value> {
     match json!(object) {
         Value::Object(fields) => fields,
         _ => Map::new(),

@@ -40,7 +40,7 @@ impl RequestLog {
         // When a user reports the ID on an error page, the operator must find it at the default log level.
         let is_error_page = status >= 400
             && headers.get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(b"text/html"));
-        if (is_error_page || status == 500) && self.failures.allows((), FAILURE_REFILL_MS, now) {
+        if (is_error_page || status == 500) && self.failures.try_acquire((), FAILURE_REFILL_MS, now) {
             tracing::info!(?route, status, error, duration_us, "request failed");
         } else {
             tracing::debug!(?route, status, error, duration_us, "request finished");

@@ -1,5 +1,5 @@
-//! Routes, written as with axum. Axum generates its whole stack of services anew for each type of handler, which costs
-//! more build time than most handlers do. Here all handlers get one type before axum sees them.
+//! A thin wrapper around axum's router that reduces build time. Axum instantiates its whole service stack for each
+//! handler type, which takes longer to compile than most handlers do. This module erases the handlers' types first.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(in crate::http) struct Routes {
 }
 
 /// The handlers of one path, by method.
-pub(in crate::http) struct Methods(Vec<(Method, AddMethod, AnyHandler)>);
+pub(in crate::http) struct MethodHandlers(Vec<(Method, AddMethod, AnyHandler)>);
 
 /// A method of axum's router, such as `MethodRouter::get`.
 type AddMethod = fn(MethodRouter<Arc<App>>, AnyHandler) -> MethodRouter<Arc<App>>;
@@ -40,7 +40,7 @@ impl Routes {
         Routes { router: Router::new(), list: Vec::new() }
     }
 
-    pub(in crate::http) fn route(mut self, path: &str, methods: Methods) -> Routes {
+    pub(in crate::http) fn route(mut self, path: &str, methods: MethodHandlers) -> Routes {
         self.list.extend(methods.0.iter().map(|(method, ..)| (method.clone(), path.to_owned())));
         let methods =
             methods.0.into_iter().fold(MethodRouter::new(), |router, (_, add, handler)| add(router, handler));
@@ -72,54 +72,54 @@ impl Routes {
     }
 }
 
-pub(in crate::http) fn get<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(Method::GET, MethodRouter::get, AnyHandler::new(handler))
+pub(in crate::http) fn get<T>(handler: impl Endpoint<T>) -> MethodHandlers {
+    MethodHandlers(Vec::new()).with_handler(Method::GET, MethodRouter::get, AnyHandler::new(handler))
 }
 
-pub(in crate::http) fn post<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(Method::POST, MethodRouter::post, AnyHandler::new(handler))
+pub(in crate::http) fn post<T>(handler: impl Endpoint<T>) -> MethodHandlers {
+    MethodHandlers(Vec::new()).with_handler(Method::POST, MethodRouter::post, AnyHandler::new(handler))
 }
 
-pub(in crate::http) fn put<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
+pub(in crate::http) fn put<T>(handler: impl Endpoint<T>) -> MethodHandlers {
+    MethodHandlers(Vec::new()).with_handler(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
 }
 
-pub(in crate::http) fn patch<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
+pub(in crate::http) fn patch<T>(handler: impl Endpoint<T>) -> MethodHandlers {
+    MethodHandlers(Vec::new()).with_handler(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
 }
 
-pub(in crate::http) fn delete<T>(handler: impl Endpoint<T>) -> Methods {
-    Methods(Vec::new()).with(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
+pub(in crate::http) fn delete<T>(handler: impl Endpoint<T>) -> MethodHandlers {
+    MethodHandlers(Vec::new()).with_handler(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
 }
 
-impl Methods {
-    pub(in crate::http) fn post<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(Method::POST, MethodRouter::post, AnyHandler::new(handler))
+impl MethodHandlers {
+    pub(in crate::http) fn post<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
+        self.with_handler(Method::POST, MethodRouter::post, AnyHandler::new(handler))
     }
 
-    pub(in crate::http) fn put<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
+    pub(in crate::http) fn put<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
+        self.with_handler(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
     }
 
-    pub(in crate::http) fn delete<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
+    pub(in crate::http) fn delete<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
+        self.with_handler(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
     }
 
-    pub(in crate::http) fn options<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(Method::OPTIONS, MethodRouter::options, AnyHandler::new(handler))
+    pub(in crate::http) fn options<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
+        self.with_handler(Method::OPTIONS, MethodRouter::options, AnyHandler::new(handler))
     }
 
     /// Adds an extension to the requests of the handler that was added last.
-    pub(in crate::http) fn with_extension(mut self, value: impl Copy + Send + Sync + 'static) -> Methods {
+    pub(in crate::http) fn with_extension(mut self, value: impl Copy + Send + Sync + 'static) -> MethodHandlers {
         let (method, add, AnyHandler(inner)) = self.0.pop().expect("every constructor adds a handler");
         let handler = move |mut request: Request, app| {
             request.extensions_mut().insert(value);
             inner(request, app)
         };
-        self.with(method, add, AnyHandler(Arc::new(handler)))
+        self.with_handler(method, add, AnyHandler(Arc::new(handler)))
     }
 
-    fn with(mut self, method: Method, add: AddMethod, handler: AnyHandler) -> Methods {
+    fn with_handler(mut self, method: Method, add: AddMethod, handler: AnyHandler) -> MethodHandlers {
         self.0.push((method, add, handler));
         self
     }

@@ -25,18 +25,18 @@ const METADATA: [&str; 2] = ["oauth-authorization-server", "openid-configuration
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/.well-known/change-password", get(to_password))
+        .route("/.well-known/change-password", get(redirect_change_password))
         .route("/.well-known/webfinger", get(webfinger).options(preflight))
         .route(link::PATH, get(setup::already_set_up).post(setup::already_set_up))
 }
 
-/// Password managers send people here (W3C, A Well-Known URL for Changing Passwords).
-async fn to_password(app: PageContext) -> Response {
+/// Password managers send users here (W3C, A Well-Known URL for Changing Passwords).
+async fn redirect_change_password(app: PageContext) -> Response {
     see_other(&app.site().at("/ui/account?open=password"))
 }
 
-/// WebFinger: names the server that signs people in (RFC 7033). The answer is the same for everybody, so it does not
-/// reveal who has an account.
+/// WebFinger: returns the server that signs users in (RFC 7033). The response is the same for every name, so it does
+/// not reveal who has an account.
 async fn webfinger(
     State(app): State<Arc<App>>,
     Params(params): Params<Vec<(String, String)>>,
@@ -73,7 +73,7 @@ pub(in crate::http) fn set_path<B>(request: &mut Request<B>, path: &str) {
     }
 }
 
-/// The correct path, if `path` has a slash too many. Many people type an issuer with a slash at the end, and apps then
+/// The correct path, if `path` has a slash too many. Many users type an issuer with a slash at the end, and apps then
 /// ask for `//.well-known/…`.
 fn canonical_path(path: &str, issuer: &str) -> Option<String> {
     let bare = path.trim_end_matches('/');

@@ -30,7 +30,7 @@ impl App {
     }
 
     async fn send_logout_tokens(&self, sid: [u8; 16]) -> bool {
-        matches!(self.ask(Actor::Operator, NotifyApps { sid }, None).await, Ok((true, _)))
+        matches!(self.execute(Actor::Operator, NotifyApps { sid }, None).await, Ok((true, _)))
     }
 }
 
@@ -50,7 +50,7 @@ impl Responder {
             }
             while let Some(Ok((sid, is_notified))) = tasks.join_next().await {
                 if !is_notified {
-                    schedule.note_failure(sid, now);
+                    schedule.record_failure(sid, now);
                 }
             }
         }

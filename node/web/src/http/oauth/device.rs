@@ -15,7 +15,7 @@ use symbolon_core::oauth::{
     POLL_INTERVAL_S, WaitingDevice,
 };
 use symbolon_core::request::Actor;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 
 use super::public;
 use crate::http::login::consent::{describe_scope, scope_order};
@@ -27,7 +27,7 @@ use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::problem::unavailable_page;
-use crate::http::pages::response::{after_form, reject_form, render};
+use crate::http::pages::response::{reject_form, render, render_form_result};
 use crate::http::pages::{PageContext, Site};
 use crate::http::{ApiError, App};
 use crate::i18n::{SafeHtml, Texts};
@@ -48,8 +48,8 @@ const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/device_authorization", post(authorize_device).options(preflight))
-        .route(PAGE, get(ask_for_code))
-        .route("/ui/device/confirm", post(confirm))
+        .route(PAGE, get(show_code_form))
+        .route("/ui/device/confirm", post(confirm_device))
 }
 
 /// Rate limits for authorization requests, polls and user code guesses.
@@ -112,28 +112,36 @@ struct DonePage<'a> {
 async fn authorize_device(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let address = peer.0.ip();
     // Behind a proxy that the configuration does not name, all devices seem to have one address.
-    let is_allowed = || app.devices.requests.allows(network(address), REQUEST_REFILL_MS, app.clock.now().tick);
-    if app.callers.are_known() && !is_allowed() {
+    let is_allowed =
+        || app.devices.requests.try_acquire(client_network(address), REQUEST_REFILL_MS, app.clock.now().tick);
+    if app.callers.sees_real_addresses() && !is_allowed() {
         let message = "too many device authorization requests from this IP address: try again in a few seconds";
-        return public::fail(&app, OAuthError { status: 429, ..OAuthError::temporarily_unavailable(message) });
+        return public::error_response(
+            &app,
+            OAuthError { status: 429, ..OAuthError::temporarily_unavailable(message) },
+        );
     }
     let question = |presentation| AuthorizeDevice { presentation, address: address.to_canonical().to_string() };
     match public::handle_request(&app, peer, request, question).await {
         Ok(reply) => public::render(&reply),
-        Err(error) => public::fail(&app, error),
+        Err(error) => public::error_response(&app, error),
     }
 }
 
 /// Shows the form for entering a user code.
-async fn ask_for_code(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+async fn show_code_form(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
     match open(&app, &headers, peer.ip().to_string()).await {
         Ok(session) => code_page(&app, &session, "", None),
-        Err(error) => signed_out(&app, &error),
+        Err(error) => redirect_to_sign_in(&app, &error),
     }
 }
 
 /// Shows the device that a user code belongs to, and accepts the user's decision.
-async fn confirm(
+async fn confirm_device(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     _: SameOrigin,
@@ -142,15 +150,15 @@ async fn confirm(
 ) -> Result<Response, ApiError> {
     let session = match open(&app, &headers, peer.ip().to_string()).await {
         Ok(session) => session,
-        Err(none) => return Ok(signed_out(&app, &none)),
+        Err(none) => return Ok(redirect_to_sign_in(&app, &none)),
     };
     let form = Form::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?);
     let form = form.map_err(|error| ApiError::new(400, "invalid", error.description))?;
-    if let Some(refusal) = shown_user::refusal(&app, form.get(shown_user::FIELD), &session.user) {
+    if let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &session.user) {
         return Ok(refusal);
     }
     let typed = form.get("user_code").unwrap_or_default();
-    let device = match find(&app, &session, peer.ip(), typed).await {
+    let device = match find_device(&app, &session, peer.ip(), typed).await {
         Ok(Ok(device)) => device,
         Ok(Err(fault)) => return Ok(code_page(&app, &session, typed, Some(error_text(&app.text, fault)))),
         Err(error) if error.status == 429 => {
@@ -169,14 +177,24 @@ async fn confirm(
             let words = |(name, description): &(String, String)| describe_scope(&app.text, name, description);
             let wishes = scopes.into_iter().map(words).collect();
             let user = &*session.user;
-            return Ok(after_form(&DeviceConfirmPage { site, person, letter, user, device: &device, wishes, age }));
+            return Ok(render_form_result(&DeviceConfirmPage {
+                site,
+                person,
+                letter,
+                user,
+                device: &device,
+                wishes,
+                age,
+            }));
         }
     };
     let client = form.get("client").unwrap_or_default().to_owned();
     let (actor, typed) = (Actor::User(session.user.clone()), typed.to_owned());
     let question = AnswerDevice { typed: typed.clone(), client, session: session.clone(), allows };
-    match app.ask(actor, question, None).await {
-        Ok((Ok(()), _)) => Ok(after_form(&DonePage { site, person, letter, app: &device.app, allowed: allows })),
+    match app.execute(actor, question, None).await {
+        Ok((Ok(()), _)) => {
+            Ok(render_form_result(&DonePage { site, person, letter, app: &device.app, allowed: allows }))
+        }
         Ok((Err(fault), _)) => Ok(code_page(&app, &session, &typed, Some(error_text(&app.text, fault)))),
         Err(unavailable) => Ok(unavailable_page(&app, &unavailable.to_string())),
     }
@@ -184,7 +202,7 @@ async fn confirm(
 
 /// Looks up a device by user code, subject to rate limits (RFC 8628, section 5.1). Each attempt is charged in advance
 /// and refunded if the code is correct.
-async fn find(
+async fn find_device(
     app: &App,
     session: &Session,
     address: IpAddr,
@@ -192,21 +210,21 @@ async fn find(
 ) -> Result<Result<WaitingDevice, DeviceFault>, ApiError> {
     let (now, nodes) = (app.clock.now().tick, app.handle.view().nodes.len().max(1) as u64);
     // Behind a proxy that the configuration does not name, all users seem to have one address.
-    let (user, network) = (session.user.clone(), app.callers.are_known().then(|| network(address)));
+    let (user, network) = (session.user.clone(), app.callers.sees_real_addresses().then(|| client_network(address)));
     let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
     let DeviceLimits { guesses, guesses_from_address, .. } = &app.devices;
     let too_many =
         || Err(ApiError::new(429, "too_many_guesses", "too many incorrect codes: try again in a few minutes"));
     // The user is charged first, so that one user cannot use up the tokens of a shared address.
-    if !guesses.allows(user.clone(), refill_ms, now) {
+    if !guesses.try_acquire(user.clone(), refill_ms, now) {
         return too_many();
     }
-    if network.is_some_and(|network| !guesses_from_address.allows(network, address_refill_ms, now)) {
+    if network.is_some_and(|network| !guesses_from_address.try_acquire(network, address_refill_ms, now)) {
         guesses.refund(&user, refill_ms);
         return too_many();
     }
     let question = FindDevice { typed: typed.to_owned() };
-    let (found, _) = app.ask(Actor::User(user.clone()), question, None).await?;
+    let (found, _) = app.execute(Actor::User(user.clone()), question, None).await?;
     if found.is_ok() {
         guesses.refund(&user, refill_ms);
         if let Some(network) = &network {
@@ -222,7 +240,7 @@ fn code_page(app: &PageContext, session: &Session, typed: &str, problem: Option<
 }
 
 /// Redirects a user without a session to sign in, and then back here.
-fn signed_out(app: &PageContext, error: &ApiError) -> Response {
+fn redirect_to_sign_in(app: &PageContext, error: &ApiError) -> Response {
     if error.status == 401 { sign_in_for(app, PAGE) } else { unavailable_page(app, &error.message) }
 }
 
@@ -251,7 +269,7 @@ impl DeviceLimits {
         polled: Option<[u8; 32]>,
         error: OAuthError,
     ) -> OAuthError {
-        let is_early = |code| !self.polls.allows(code, POLL_INTERVAL_S * 1000, app.clock.now().tick);
+        let is_early = |code| !self.polls.try_acquire(code, POLL_INTERVAL_S * 1000, app.clock.now().tick);
         match polled {
             Some(code) if error.is_pending() && is_early(code) => OAuthError::slow_down(),
             Some(_) | None => error,

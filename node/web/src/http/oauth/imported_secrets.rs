@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use symbolon_core::oauth::{ClientRequest, UpgradeSecret};
 use symbolon_core::request::{Actor, Question, Unavailable};
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use tokio::sync::Semaphore;
 
 use crate::http::App;
@@ -14,7 +14,7 @@ use crate::http::middleware::limit::{LimitKey, Limiter};
 /// The requests that may wait for a check. Only one is checked at a time.
 const MAX_WAITING: usize = 32;
 /// The attempts for one app from one network in a burst, and the time until one more is allowed.
-const ATTEMPTS: u64 = 5;
+const ATTEMPT_BURST: u64 = 5;
 const ATTEMPT_REFILL_MS: u64 = 10_000;
 
 /// The limits on this node's checks.
@@ -27,7 +27,7 @@ pub(in crate::http) struct SecretChecks {
 impl SecretChecks {
     pub(in crate::http) fn new(key: LimitKey) -> SecretChecks {
         let (waiting, running) = (Semaphore::new(MAX_WAITING), Semaphore::new(1));
-        SecretChecks { waiting, running, attempts: Limiter::new(ATTEMPTS, key) }
+        SecretChecks { waiting, running, attempts: Limiter::new(ATTEMPT_BURST, key) }
     }
 }
 
@@ -43,11 +43,11 @@ pub(super) async fn upgrade(app: &App, request: &ClientRequest, address: IpAddr)
     // An earlier request may have upgraded the hash meanwhile.
     let checks = needed();
     let Some(id) = checks.first().map(Question::subject) else { return Ok(()) };
-    if !limits.attempts.allows((id, network(address)), ATTEMPT_REFILL_MS, app.clock.now().tick) {
+    if !limits.attempts.try_acquire((id, client_network(address)), ATTEMPT_REFILL_MS, app.clock.now().tick) {
         return Err(Unavailable::Busy);
     }
     for check in checks {
-        if app.ask(Actor::Anonymous(address.to_string()), check, None).await?.0 {
+        if app.execute(Actor::Anonymous(address.to_string()), check, None).await?.0 {
             break;
         }
     }

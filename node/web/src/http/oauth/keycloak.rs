@@ -12,7 +12,7 @@ use hyper::{Method, StatusCode};
 use symbolon_core::oauth::{self, Form, LogOutByRefreshToken, MAX_FORM_BYTES, OAuthError};
 use symbolon_core::state::{Activity, REALM_ENDPOINTS, REALM_PROTOCOL_PATH, View};
 
-use super::public::{cacheable, fail, handle_request};
+use super::public::{cacheable_response, error_response, handle_request};
 use crate::http::middleware::cors::{self, preflight};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{self, PathParams};
@@ -35,9 +35,9 @@ const LOGIN_STATUS: &str = r#"<!doctype html><title>Session status</title>
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/realms/{realm}", get(info).options(preflight))
+        .route("/realms/{realm}", get(show_realm_info).options(preflight))
         .route("/realms/{realm}/.well-known/openid-configuration", get(discovery).options(preflight))
-        .route("/realms/{realm}/account", get(account))
+        .route("/realms/{realm}/account", get(redirect_to_account))
         .route("/realms/{realm}/protocol/openid-connect/auth", get(authorize).post(authorize))
         .route("/realms/{realm}/protocol/openid-connect/logout", get(sign_out).post(log_out).options(preflight))
         .route("/realms/{realm}/protocol/openid-connect/3p-cookies/step1.html", get(cookie_check))
@@ -46,7 +46,7 @@ pub(in crate::http) fn routes() -> Routes {
 
 /// Rewrites a request for a realm that the cluster serves to the path of its route. Returns whether the request is for
 /// such a realm, and pages of other origins may read the response.
-pub(in crate::http) fn rewrite<B>(app: &App, request: &mut hyper::Request<B>) -> bool {
+pub(in crate::http) fn rewrite_realm_path<B>(app: &App, request: &mut hyper::Request<B>) -> bool {
     let path = request.uri().path();
     let Some(rest) = path.strip_prefix("/auth").unwrap_or(path).strip_prefix("/realms/") else { return false };
     let (realm, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -72,7 +72,7 @@ pub(in crate::http) fn rewrite<B>(app: &App, request: &mut hyper::Request<B>) ->
 /// The error for a realm that is not in this node's settings.
 fn unknown_realm(view: &View) -> ApiError {
     match !view.may(Activity::Validate) {
-        true => ApiError::new(503, "unavailable", "this node is not ready").retry(),
+        true => ApiError::new(503, "unavailable", "this node is not ready").retryable(),
         false => ApiError::new(404, "not_found", "no resource exists at this path"),
     }
 }
@@ -82,21 +82,21 @@ fn check_served(app: &App, realm: &str) -> Result<(), ApiError> {
     view.realm_issuer(realm).map(drop).ok_or_else(|| unknown_realm(&view))
 }
 
-async fn info(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
+async fn show_realm_info(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let info = oauth::realm_info(&view, &realm).ok_or_else(|| unknown_realm(&view))?;
-    Ok(cacheable(info.to_string(), &view, "application/json"))
+    Ok(cacheable_response(info.to_string(), &view, "application/json"))
 }
 
 async fn discovery(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let mut metadata = oauth::realm_discovery(&view, &realm).ok_or_else(|| unknown_realm(&view))?;
     metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
-    Ok(cacheable(metadata.to_string(), &view, "application/json"))
+    Ok(cacheable_response(metadata.to_string(), &view, "application/json"))
 }
 
 /// Redirects to a path below the cluster's issuer. A form is posted again there.
-fn redirect(app: &App, method: &Method, path: &str, query: Option<&str>) -> Response {
+fn redirect_to_issuer(app: &App, method: &Method, path: &str, query: Option<&str>) -> Response {
     let query = query.map(|query| format!("?{query}")).unwrap_or_default();
     let mut response = see_other(&format!("{}{path}{query}", app.handle.view().config.issuer.trim_end_matches('/')));
     if method == Method::POST && response.status() == StatusCode::SEE_OTHER {
@@ -105,9 +105,12 @@ fn redirect(app: &App, method: &Method, path: &str, query: Option<&str>) -> Resp
     response
 }
 
-async fn account(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
+async fn redirect_to_account(
+    State(app): State<Arc<App>>,
+    PathParams(realm): PathParams,
+) -> Result<Response, ApiError> {
     check_served(&app, &realm)?;
-    Ok(redirect(&app, &Method::GET, "/ui/account", None))
+    Ok(redirect_to_issuer(&app, &Method::GET, "/ui/account", None))
 }
 
 async fn authorize(
@@ -117,7 +120,7 @@ async fn authorize(
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     check_served(&app, &realm)?;
-    Ok(redirect(&app, &method, "/authorize", query.as_deref()))
+    Ok(redirect_to_issuer(&app, &method, "/authorize", query.as_deref()))
 }
 
 async fn sign_out(
@@ -126,7 +129,7 @@ async fn sign_out(
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     check_served(&app, &realm)?;
-    Ok(redirect(&app, &Method::GET, "/ui/sign-out", query.as_deref()))
+    Ok(redirect_to_issuer(&app, &Method::GET, "/ui/sign-out", query.as_deref()))
 }
 
 /// A logout by POST: from an app's server with a refresh token, or else a form from a browser.
@@ -141,13 +144,13 @@ async fn log_out(
     let body = match read::body(body, MAX_FORM_BYTES).await {
         Ok(body) => body,
         Err(unread) => {
-            let (status, sentence) = unread.status_and_sentence();
-            return Ok(fail(&app, OAuthError { status, ..OAuthError::invalid_request(sentence) }));
+            let (status, sentence) = unread.status_and_message();
+            return Ok(error_response(&app, OAuthError { status, ..OAuthError::invalid_request(sentence) }));
         }
     };
     let is_from_browser = Form::parse(&body).is_ok_and(|form| form.get("refresh_token").is_none());
     if is_from_browser && !head.headers.contains_key(AUTHORIZATION) {
-        return Ok(redirect(&app, &Method::POST, "/ui/sign-out", None));
+        return Ok(redirect_to_issuer(&app, &Method::POST, "/ui/sign-out", None));
     }
     Ok(match handle_request(&app, peer, Request::from_parts(head, body.into()), LogOutByRefreshToken).await {
         Ok(sid) => {
@@ -156,20 +159,20 @@ async fn log_out(
             no_store(response.headers_mut());
             response
         }
-        Err(error) => fail(&app, error),
+        Err(error) => error_response(&app, error),
     })
 }
 
 async fn cookie_check(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
-    check_served(&app, &realm).map(|()| frame(COOKIE_CHECK))
+    check_served(&app, &realm).map(|()| iframe_page(COOKIE_CHECK))
 }
 
 async fn login_status(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
-    check_served(&app, &realm).map(|()| frame(LOGIN_STATUS))
+    check_served(&app, &realm).map(|()| iframe_page(LOGIN_STATUS))
 }
 
 /// A constant page that any site may embed. It has no input, no controls and no access to the network.
-fn frame(html: &'static str) -> Response {
+fn iframe_page(html: &'static str) -> Response {
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),
         (CONTENT_SECURITY_POLICY, "default-src 'none'; script-src 'unsafe-inline'; base-uri 'none'"),

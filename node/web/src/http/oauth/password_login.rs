@@ -50,7 +50,7 @@ enum RequiredClaims {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Refresh {
+struct RefreshBody {
     refresh: String,
 }
 
@@ -84,7 +84,7 @@ async fn login(
     };
     let (wish, user) = (ClaimRequest { required, filter: filter_claims }, session.user.clone());
     let question = IssueForLogin { session, wish };
-    let issued = app.ask_audited(Actor::User(user.clone()), question).await?;
+    let issued = app.execute_audited(Actor::User(user.clone()), question).await?;
     record_metric(&app, &issued);
     let view = app.handle.view();
     let client = view.get::<Client>(&view.config.tokens.password_login);
@@ -94,17 +94,18 @@ async fn login(
 async fn refresh(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    Json(Refresh { refresh }): Json<Refresh>,
+    Json(RefreshBody { refresh }): Json<RefreshBody>,
 ) -> Result<Response, ApiError> {
     check_enabled(&app)?;
     let actor = Actor::Anonymous(peer.ip().to_string());
-    let issued = app.ask_audited(actor, RenewLogin { renewal: refresh }).await?;
+    let issued = app.execute_audited(actor, RenewLogin { renewal: refresh }).await?;
     record_metric(&app, &issued);
     render(issued, json!({}))
 }
 
 fn record_metric(app: &App, issued: &Result<GrantedTokens, OAuthError>) {
-    app.meters.token_by("password_login", issued.as_ref().err().map_or(telemetry::OK, |error| error.error));
+    app.meters
+        .count_token_by_method("password_login", issued.as_ref().err().map_or(telemetry::OK, |error| error.error));
 }
 
 /// Rejects all requests unless the operator has enabled the feature, so that it cannot be used to guess passwords.
@@ -118,7 +119,7 @@ fn check_enabled(app: &App) -> Result<(), ApiError> {
 
 fn render(issued: Result<GrantedTokens, OAuthError>, mut body: Value) -> Result<Response, ApiError> {
     let issued = issued.map_err(|error| match error.status {
-        503 => ApiError::new(503, "unavailable", error.description).retry(),
+        503 => ApiError::new(503, "unavailable", error.description).retryable(),
         _ if error.error == "invalid_grant" => ApiError::new(401, "refused", error.description),
         status => ApiError::new(status, "invalid", error.description),
     })?;

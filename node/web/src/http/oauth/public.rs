@@ -38,7 +38,7 @@ const FORM: &str = "application/x-www-form-urlencoded";
 
 pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
-        .route("/token", post(issue).options(preflight))
+        .route("/token", post(issue_token).options(preflight))
         .route("/revoke", post(revoke).options(preflight))
         .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
         .route("/jwks", get(jwks).options(preflight))
@@ -62,7 +62,7 @@ async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -
     response
 }
 
-async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+async fn issue_token(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let (mut polled, mut grant) = (None, None);
     let question = |presented: ClientRequest| {
         polled = device::poll_key(&presented);
@@ -71,7 +71,7 @@ async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
     };
     match handle_request(&app, peer, request, question).await {
         Ok(issued) => {
-            app.meters.token(grant.as_deref(), telemetry::OK);
+            app.meters.count_token(grant.as_deref(), telemetry::OK);
             if let Some(client) = issued.lacks_groups() {
                 app.warn_groups_omitted(client);
             }
@@ -79,8 +79,8 @@ async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
         }
         Err(error) => {
             let error = app.devices.throttle_poll(&app, polled, error);
-            app.meters.token(grant.as_deref(), error.error);
-            fail(&app, error)
+            app.meters.count_token(grant.as_deref(), error.error);
+            error_response(&app, error)
         }
     }
 }
@@ -89,7 +89,7 @@ async fn issue(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reque
 async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     match handle_request(&app, peer, request, PushRequest).await {
         Ok(pushed) => (StatusCode::CREATED, render(&pushed)).into_response(),
-        Err(error) => fail(&app, error),
+        Err(error) => error_response(&app, error),
     }
 }
 
@@ -100,12 +100,12 @@ async fn introspect(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, 
             .await
         {
             Ok(token) => jwt_response(&app, token, SIGNED_INTROSPECTION).await,
-            Err(error) => fail(&app, error),
+            Err(error) => error_response(&app, error),
         };
     }
     match handle_request(&app, peer, request, Introspect::new).await {
         Ok(introspection) => render(&introspection),
-        Err(error) => fail(&app, error),
+        Err(error) => error_response(&app, error),
     }
 }
 
@@ -116,7 +116,7 @@ async fn revoke(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, requ
             no_store(response.headers_mut());
             response
         }
-        Err(error) => fail(&app, error),
+        Err(error) => error_response(&app, error),
     }
 }
 
@@ -132,7 +132,7 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
     let token = match presented {
         Some((_, token)) => Some(token.to_owned()),
         None if head.method == Method::POST => {
-            form(&head.headers, body).await.ok().and_then(|form| form.get("access_token").map(str::to_owned))
+            read_form(&head.headers, body).await.ok().and_then(|form| form.get("access_token").map(str::to_owned))
         }
         None => None,
     };
@@ -146,8 +146,8 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
         (true, Err(_)) => UserInfo::by_dpop(token, method, None),
         (false, _) => UserInfo::new(token),
     };
-    let question = question.with_certificate(certificate(&head.extensions));
-    match app.ask(Actor::Anonymous(peer.0.ip().to_string()), question, None).await {
+    let question = question.with_certificate(client_certificate(&head.extensions));
+    match app.execute(Actor::Anonymous(peer.0.ip().to_string()), question, None).await {
         Ok((Ok(UserInfoReply::Plain(claims)), _)) => render(&claims),
         Ok((Ok(UserInfoReply::Signed(token)), _)) => jwt_response(&app, token, "application/jwt").await,
         Ok((Err(fault), _)) => {
@@ -159,13 +159,15 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
                     let challenge = format!("DPoP error=\"{error}\", error_description=\"{description}\"");
                     return challenge_response(StatusCode::UNAUTHORIZED, challenge);
                 }
-                BearerError::NotYet => return fail(&app, OAuthError::temporarily_unavailable(&fault.to_string())),
+                BearerError::NotYet => {
+                    return error_response(&app, OAuthError::temporarily_unavailable(&fault.to_string()));
+                }
             };
             // The challenge has the scheme that the app used (RFC 9449, section 7.1).
             let scheme = if is_bound { "DPoP" } else { "Bearer" };
             challenge_response(status, format!("{scheme} error=\"{name}\", error_description=\"{fault}\""))
         }
-        Err(unavailable) => fail(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
+        Err(unavailable) => error_response(&app, OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }
 }
 
@@ -205,16 +207,19 @@ fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall)
     let view = app.handle.view();
     // Clients cache the key set, so an incomplete one would make them reject valid tokens.
     if !oauth::jwks_is_complete(&view) {
-        return fail(app, OAuthError::temporarily_unavailable("this node does not have all of its signing keys yet"));
+        return error_response(
+            app,
+            OAuthError::temporarily_unavailable("this node does not have all of its signing keys yet"),
+        );
     }
-    cacheable(keys(&view, app.now()).to_string(), &view, content_type)
+    cacheable_response(keys(&view, app.now()).to_string(), &view, content_type)
 }
 
 async fn discovery(State(app): State<Arc<App>>) -> Response {
     let view = app.handle.view();
     let mut metadata = oauth::current_discovery(&view);
     metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
-    cacheable(metadata.to_string(), &view, "application/json")
+    cacheable_response(metadata.to_string(), &view, "application/json")
 }
 
 /// Parses the credentials, form and proofs of a client's request, builds a `Question` from them, and submits it.
@@ -228,21 +233,21 @@ where
     Q: Question<Answer = Result<T, OAuthError>>,
 {
     let (head, body) = request.into_parts();
-    let form = form(&head.headers, body).await?;
-    let presentation = ClientRequest::new(authorization(&head.headers)?, form);
-    let presentation = presentation.with_certificate(certificate(&head.extensions));
+    let form = read_form(&head.headers, body).await?;
+    let presentation = ClientRequest::new(authorization_header(&head.headers)?, form);
+    let presentation = presentation.with_certificate(client_certificate(&head.extensions));
     if let Err(unavailable) = super::imported_secrets::upgrade(app, &presentation, peer.ip()).await {
         return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
     }
     let question = question(presentation.with_proof(dpop_proof(&head.headers)?));
-    match app.ask_audited_as(Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
+    match app.execute_audited_as(Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
         Ok(answer) => answer,
         Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }
 }
 
 /// The client certificate of the connection, if the caller presented one.
-fn certificate(extensions: &Extensions) -> Option<Arc<ClientCertificate>> {
+fn client_certificate(extensions: &Extensions) -> Option<Arc<ClientCertificate>> {
     extensions.get().cloned()
 }
 
@@ -256,8 +261,8 @@ fn dpop_proof(headers: &HeaderMap) -> Result<Option<DpopProof>, OAuthError> {
     }
 }
 
-async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
-    if !read::is_type(headers, FORM) {
+async fn read_form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
+    if !read::has_content_type(headers, FORM) {
         return Err(OAuthError {
             status: 415,
             ..OAuthError::invalid_request(
@@ -266,13 +271,13 @@ async fn form(headers: &HeaderMap, body: Body) -> Result<Form, OAuthError> {
         });
     }
     let bytes = read::body(body, MAX_FORM_BYTES).await.map_err(|error| {
-        let (status, message) = error.status_and_sentence();
+        let (status, message) = error.status_and_message();
         OAuthError { status, ..OAuthError::invalid_request(message) }
     })?;
     Form::parse(&bytes)
 }
 
-fn authorization(headers: &HeaderMap) -> Result<Option<&str>, OAuthError> {
+fn authorization_header(headers: &HeaderMap) -> Result<Option<&str>, OAuthError> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let first = values.next();
     if values.next().is_some() {
@@ -292,12 +297,12 @@ pub(in crate::http) fn render(reply: &impl Serialize) -> Response {
     response
 }
 
-pub(in crate::http) fn fail(app: &App, error: OAuthError) -> Response {
+pub(in crate::http) fn error_response(app: &App, error: OAuthError) -> Response {
     let realm = app.handle.view().config.issuer.clone();
     OAuthFailure { error, realm }.into_response()
 }
 
-pub(super) fn cacheable(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
+pub(super) fn cacheable_response(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
     let mut response = Response::new(body.into());
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));

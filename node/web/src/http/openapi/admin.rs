@@ -1,4 +1,4 @@
-//! The operations for administrators: signing in, and the declared admin routes.
+//! Describes the operations for administrators in the OpenAPI document: signing in, and the declared admin routes.
 
 use serde_json::json;
 use symbolon_api::auth::{Credentials, CurrentSession};

@@ -10,7 +10,7 @@ use super::shape::{all_of, nullable, one_of, schema_ref};
 const HTML: &str = "text/html";
 
 /// The operations for apps that sign users in, and for clients that request tokens.
-pub(super) fn apps() -> Vec<Operation> {
+pub(super) fn app_operations() -> Vec<Operation> {
     let sent = "Accepts the same parameters as GET, in a form-encoded body.";
     let pushed = json!({ "request_uri": "urn:ietf:params:oauth:request_uri:…", "expires_in": 60 });
     vec![
@@ -19,46 +19,46 @@ pub(super) fn apps() -> Vec<Operation> {
             "Authorization endpoint. Signs the user in, then redirects to the app's redirect URI with an \
              authorization code.",
         )
-        .query(&authorize_params())
+        .query_parameters(&authorize_params())
         .responds_as(200, HTML, json!(""))
         .responds_empty(&[303])
         .responds_as(400, HTML, json!(""))
         .responds_as(503, HTML, json!("")),
         post("/authorize", sent)
-            .accepts(FORM, json!({ "*": null }), authorize_example())
+            .request_body(FORM, json!({ "*": null }), authorize_example())
             .responds_empty(&[303])
             .responds_as(400, HTML, json!("")),
         post("/par", "Accepts a pushed authorization request (RFC 9126).")
             .oauth_errors()
             .auth(Client)
-            .form(with_client_auth(json!({ "*": null })), authorize_example())
-            .responds(201, pushed),
+            .form_body(with_client_auth(json!({ "*": null })), authorize_example())
+            .example_response(201, pushed),
         post("/token", "Token endpoint. Exchanges an authorization grant for tokens.")
             .oauth_errors()
             .auth(Client)
-            .form(with_client_auth(token_request()), json!({ "grant_type": "client_credentials" }))
-            .responds(200, schema_ref("Token")),
+            .form_body(with_client_auth(token_request()), json!({ "grant_type": "client_credentials" }))
+            .example_response(200, schema_ref("Token")),
         post(
             "/device_authorization",
             "Starts the device authorization flow, and returns a code for the user to enter in a browser (RFC 8628).",
         )
         .oauth_errors()
         .auth(Client)
-        .form(with_client_auth(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
+        .form_body(with_client_auth(json!({ "scope?": "", "*": null })), json!({ "scope": "openid" }))
         .errors(&[429])
-        .responds(200, device_response()),
+        .example_response(200, device_response()),
         post("/revoke", "Revokes a token (RFC 7009).")
             .oauth_errors()
             .auth(Client)
-            .form(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
+            .form_body(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
             .responds_empty(&[200]),
-        userinfo(get("/userinfo", "Returns claims about the signed-in user.")),
-        userinfo(post(
+        describe_userinfo(get("/userinfo", "Returns claims about the signed-in user.")),
+        describe_userinfo(post(
             "/userinfo",
             "Returns claims about the signed-in user. The access token may also be sent in a form-encoded body.",
         )),
         get("/ui/sign-out", "Signs the user out at an app's request (OpenID Connect RP-Initiated Logout).")
-            .query(&[
+            .query_parameters(&[
                 ("id_token_hint?", "An ID token previously issued for the user.", json!("")),
                 ("client_id?", "The app's client ID.", json!("")),
                 ("post_logout_redirect_uri?", "URI to redirect to after sign-out.", json!("")),
@@ -68,20 +68,20 @@ pub(super) fn apps() -> Vec<Operation> {
             .responds_empty(&[303])
             .responds_as(503, HTML, json!("")),
         post("/ui/sign-out", "Accepts the same parameters as GET, in a form-encoded body.")
-            .accepts(FORM, json!({ "*": null }), json!({ "id_token_hint": "eyJ…" }))
+            .request_body(FORM, json!({ "*": null }), json!({ "id_token_hint": "eyJ…" }))
             .errors(&[400, 408, 413])
             .responds_as(200, HTML, json!(""))
             .responds_empty(&[303])
             .responds_as(503, HTML, json!("")),
         get("/.well-known/openid-configuration", "Returns the OpenID Connect discovery document.")
-            .responds(200, metadata()),
+            .example_response(200, metadata_shape()),
         get("/.well-known/oauth-authorization-server", "Returns the OAuth authorization server metadata (RFC 8414).")
-            .responds(200, metadata()),
+            .example_response(200, metadata_shape()),
     ]
 }
 
 /// The operations for programs without a browser, and for apps that register themselves.
-pub(super) fn registration() -> Vec<Operation> {
+pub(super) fn registration_operations() -> Vec<Operation> {
     let record = || all_of(&[schema_ref("Client"), registration_fields()]);
     let manage = |operation: Operation| operation.oauth_errors().auth(Token);
     let id = "/register/{id}";
@@ -94,28 +94,31 @@ pub(super) fn registration() -> Vec<Operation> {
         )
         .oauth_errors()
         .auth(TokenOrAnonymous)
-        .json(client_metadata(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
+        .json_body(client_metadata(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
         .errors(&[429])
-        .responds(201, all_of(&[schema_ref("Client"), new_registration_fields()])),
+        .example_response(201, all_of(&[schema_ref("Client"), new_registration_fields()])),
         manage(get(id, "Returns a client registration. Requires its registration access token (RFC 7592)."))
-            .responds(200, record()),
+            .example_response(200, record()),
         manage(put(id, "Replaces a client registration."))
-            .json(client_metadata(), json!({ "client_id": "…", "redirect_uris": ["https://app.example.org/back"] }))
-            .responds(200, record()),
+            .json_body(
+                client_metadata(),
+                json!({ "client_id": "…", "redirect_uris": ["https://app.example.org/back"] }),
+            )
+            .example_response(200, record()),
         manage(delete(id, "Deletes a client registration.")).responds_empty(&[204]),
         post("/api/login", "Issues tokens for a username and password, if `tokens.password_login` is set.")
-            .json(login_request(), json!({ "username": "ada", "password": "…" }))
+            .json_body(login_request(), json!({ "username": "ada", "password": "…" }))
             .errors(&[401, 403, 404, 429, 503])
-            .responds(200, json!({ "username": "ada", "token": "", "refresh": "" })),
+            .example_response(200, json!({ "username": "ada", "token": "", "refresh": "" })),
         post("/api/refresh", "Exchanges a refresh token from /api/login for new tokens.")
-            .json(json!({ "refresh": "" }), json!({ "refresh": "…" }))
+            .json_body(json!({ "refresh": "" }), json!({ "refresh": "…" }))
             .errors(&[401, 404, 503])
-            .responds(200, json!({ "token": "", "refresh": "" })),
+            .example_response(200, json!({ "token": "", "refresh": "" })),
     ]
 }
 
 /// The operations for resource servers, which receive tokens and must validate them.
-pub(super) fn resource_servers() -> Vec<Operation> {
+pub(super) fn resource_server_operations() -> Vec<Operation> {
     let local = "Omits the keys of other nodes.";
     let keys = |path, about| {
         get(path, about).oauth_errors().errors(&[503]).responds_as(
@@ -132,22 +135,22 @@ pub(super) fn resource_servers() -> Vec<Operation> {
         keys("/.well-known/jwks.json", "Returns the same keys as /jwks."),
         get("/api/pkeys", "Returns the same keys as /jwks, with the time after which they should be fetched again.")
             .oauth_errors()
-            .query(&[("local?", local, json!(false))])
+            .query_parameters(&[("local?", local, json!(false))])
             .errors(&[503])
-            .responds(400, schema_ref("Error"))
-            .responds(200, all_of(&[schema_ref("KeySet"), json!({ "exp": "2026-12-17T21:00:00Z" })])),
+            .example_response(400, schema_ref("Error"))
+            .example_response(200, all_of(&[schema_ref("KeySet"), json!({ "exp": "2026-12-17T21:00:00Z" })])),
         post("/introspect", "Returns whether a token is active, and its metadata (RFC 7662).")
             .oauth_errors()
             .auth(Client)
-            .form(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
-            .responds(200, schema_ref("Introspection")),
+            .form_body(with_client_auth(json!({ "token": "", "token_type_hint?": "" })), json!({ "token": "eyJ…" }))
+            .example_response(200, schema_ref("Introspection")),
     ]
 }
 
-fn userinfo(operation: Operation) -> Operation {
+fn describe_userinfo(operation: Operation) -> Operation {
     let claims = json!({ "sub": "", "*": null });
     let signed = operation.oauth_errors().auth(Token).responds_as(200, "application/jwt", json!(""));
-    signed.responds(200, claims).responds_empty(&[401, 403])
+    signed.example_response(200, claims).responds_empty(&[401, 403])
 }
 
 /// The parameters of an authorization request.
@@ -207,7 +210,7 @@ fn device_response() -> Value {
     json!({ "device_code": "", "user_code": "", "verification_uri": "", "expires_in": 600, "interval": 5 })
 }
 
-fn metadata() -> Value {
+fn metadata_shape() -> Value {
     json!({ "issuer": "", "authorization_endpoint": "", "token_endpoint": "", "jwks_uri": "", "*": null })
 }
 

@@ -4,19 +4,19 @@ use schemars::JsonSchema;
 use schemars::generate::{Contract, SchemaSettings};
 use serde_json::{Value, json};
 
-use super::shape::schema;
+use super::shape::embed_schema;
 
 /// The schema of a request body. An `Option` may be absent or `null`.
 pub(super) fn request<T: JsonSchema>() -> Value {
-    schema(derive::<T>(Contract::Deserialize))
+    embed_schema(derive_schema::<T>(Contract::Deserialize))
 }
 
 /// The schema of a response body. An `Option` is either absent or `null`, depending on how it is serialized.
 pub(in crate::http) fn response<T: JsonSchema>() -> Value {
-    schema(derive::<T>(Contract::Serialize))
+    embed_schema(derive_schema::<T>(Contract::Serialize))
 }
 
-fn derive<T: JsonSchema>(contract: Contract) -> Value {
+fn derive_schema<T: JsonSchema>(contract: Contract) -> Value {
     let is_request = contract.is_deserialize();
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.contract = contract;

@@ -25,42 +25,42 @@ use super::App;
 use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
+    Routes::new().route("/api/openapi.json", get(serve_document)).route("/api/docs", get(page::show_api_page))
 }
 
-async fn show(State(app): State<Arc<App>>) -> axum::Json<Value> {
-    axum::Json(document(&app))
+async fn serve_document(State(app): State<Arc<App>>) -> axum::Json<Value> {
+    axum::Json(build_document(&app))
 }
 
 /// The whole document, with a tag for each kind of caller.
-fn document(app: &App) -> Value {
+fn build_document(app: &App) -> Value {
     let parts = [
         (
             "Apps",
             "Sign users in and obtain tokens. Most apps use an OpenID Connect library for these operations.",
-            apps::apps(),
+            apps::app_operations(),
         ),
         (
             "Registration",
             "Dynamic client registration, and sign-in for programs that cannot open a browser.",
-            apps::registration(),
+            apps::registration_operations(),
         ),
         ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::identity_provider()),
         (
             "Keycloak realms",
             "The URLs of the realms in the settings section `keycloak`, also with the prefix `/auth`. Each realm's \
              discovery document lists its aliases of the other endpoints.",
-            keycloak::realms(),
+            keycloak::realm_operations(),
         ),
-        ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
+        ("Resource servers", "Validate the tokens that clients present.", apps::resource_server_operations()),
         (
             "Administrators",
             "Manage the cluster. Send an API token with each request, or sign in first and send the session cookie.",
             admin::operations(),
         ),
         ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known()),
-        ("Monitoring", "Health checks, metrics and statistics for a node.", ops::monitoring()),
-        ("Nodes", "Communication between the nodes of a cluster.", ops::nodes()),
+        ("Monitoring", "Health checks, metrics and statistics for a node.", ops::monitoring_operations()),
+        ("Nodes", "Communication between the nodes of a cluster.", ops::peer_operations()),
     ];
     let config = &app.handle.view().config;
     let mut document = json!({

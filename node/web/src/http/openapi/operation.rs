@@ -1,4 +1,4 @@
-//! One operation of the HTTP interface: its builder, and its entry in the OpenAPI document.
+//! A builder that describes one HTTP operation, and renders it as an entry of the OpenAPI document.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde_json::{Map, Value, json};
 
 use super::derived::{request, response};
-use super::shape::{all_of, closed_schema, infer_schema, integer_in, schema, schema_ref, string_matching};
+use super::shape::{all_of, closed_schema, embed_schema, infer_schema, integer_in, schema_ref, string_matching};
 use crate::http::admin::conditional::has_etag;
 
 const JSON: &str = "application/json";
@@ -106,7 +106,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
         Operation { about: summary.to_owned(), ..self }
     }
 
-    fn complete(self) -> Operation {
+    fn into_complete(self) -> Operation {
         let Operation { method, path, about, caller, error, parameters, takes, answers: responses } = self;
         Operation { method, path, about, caller, error, parameters, takes, answers: responses }
     }
@@ -134,7 +134,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
 
     /// Declares query parameters, each with a name, a description and an example. A name that ends in `?` is
     /// optional.
-    pub(in crate::http) fn query(mut self, parameters: &[(&str, &str, Value)]) -> Self {
+    pub(in crate::http) fn query_parameters(mut self, parameters: &[(&str, &str, Value)]) -> Self {
         self.parameters.extend(parameters.iter().map(|(name, about, example)| {
             json!({
                 "name": name.trim_end_matches('?'),
@@ -148,46 +148,46 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     }
 
     /// Declares a request body by its content type, its schema and an example that readers can send unchanged.
-    pub(in crate::http) fn accepts(self, content_type: &'static str, shape: Value, example: Value) -> Self {
+    pub(in crate::http) fn request_body(self, content_type: &'static str, shape: Value, example: Value) -> Self {
         Operation { takes: Some((content_type, shape, example)), ..self }
     }
 
     /// Declares a JSON request body, and adds the errors of parsing it.
-    pub(in crate::http) fn json(self, shape: Value, example: Value) -> Self {
-        self.accepts(JSON, shape, example).errors(&[400, 408, 413, 415])
+    pub(in crate::http) fn json_body(self, shape: Value, example: Value) -> Self {
+        self.request_body(JSON, shape, example).errors(&[400, 408, 413, 415])
     }
 
     /// Declares a JSON request body of the type `T`.
     pub(in crate::http) fn body<T: JsonSchema>(self, example: Value) -> Self {
-        self.json(request::<T>(), example)
+        self.json_body(request::<T>(), example)
     }
 
     /// Declares a form request body, and adds the errors of parsing it.
-    pub(super) fn form(self, shape: Value, example: Value) -> Self {
-        self.accepts(FORM, shape, example).errors(&[400, 408, 413, 415])
+    pub(super) fn form_body(self, shape: Value, example: Value) -> Self {
+        self.request_body(FORM, shape, example).errors(&[400, 408, 413, 415])
     }
 
     /// Declares a JSON response whose schema is inferred from `example`.
-    pub(in crate::http) fn responds(self, status: u16, example: Value) -> Operation {
+    pub(in crate::http) fn example_response(self, status: u16, example: Value) -> Operation {
         self.responds_as(status, JSON, example)
     }
 
     /// Declares a JSON response of the type `T`.
     pub(in crate::http) fn returns<T: JsonSchema>(self, status: u16) -> Operation {
-        self.responds(status, response::<T>())
+        self.example_response(status, response::<T>())
     }
 
     /// Declares a response with the given content type.
     pub(in crate::http) fn responds_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
         let content = json!({ "schema": infer_schema(&example) });
         self.answers.entry(status).or_default().insert(content_type.to_owned(), content);
-        self.complete()
+        self.into_complete()
     }
 
     /// Declares responses without a body.
     pub(in crate::http) fn responds_empty(mut self, statuses: &[u16]) -> Operation {
         self.answers.extend(statuses.iter().map(|status| (*status, Map::new())));
-        self.complete()
+        self.into_complete()
     }
 
     /// Declares error responses.
@@ -205,7 +205,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
             "Number of peers that must store the change before the node responds: a number, `majority` or `all`.";
         let timeout_help = "Maximum time to wait for replication, up to 60000. The response lists the peers that stored the \
              change. Without `wait`, the node waits for the reachable peers.";
-        self.query(&[
+        self.query_parameters(&[
             ("wait?", wait_help, string_matching("^(all|majority|[0-9]{1,3})$")),
             ("timeout_ms?", timeout_help, integer_in(0, u64::MAX)),
         ])
@@ -214,32 +214,32 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
 
     /// A change whose response has the fields of `result` and of a receipt.
     pub(in crate::http) fn with_receipt(self, status: u16, result: Value) -> Operation {
-        self.with_write_concern().responds(status, all_of(&[result, schema_ref("Receipt")]))
+        self.with_write_concern().example_response(status, all_of(&[result, schema_ref("Receipt")]))
     }
 
     /// Declares a change whose response is empty, or a receipt if the caller requested a write concern.
     pub(in crate::http) fn empty_or_receipt(self) -> Operation {
-        self.with_write_concern().responds(200, schema_ref("Receipt")).responds_empty(&[204])
+        self.with_write_concern().example_response(200, schema_ref("Receipt")).responds_empty(&[204])
     }
 
     /// Marks the operation as returning one page of a sorted collection, as a list in the field `name`.
-    pub(in crate::http) fn paged(self, name: &str, entry: Value) -> Operation {
-        self.paged_by_default(100, name, entry)
+    pub(in crate::http) fn paginated(self, name: &str, entry: Value) -> Operation {
+        self.paginated_by_default(100, name, entry)
     }
 
-    /// Like [`Operation::paged`], with another default for `limit`.
-    pub(in crate::http) fn paged_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
+    /// Like [`Operation::paginated`], with another default for `limit`.
+    pub(in crate::http) fn paginated_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
         let limit = &format!("Maximum number of results. The default is {default_limit} and the limit is 1000.");
-        let next = schema(json!({ "type": "string", "description": NEXT_PAGE }));
-        self.query(&[
+        let next = embed_schema(json!({ "type": "string", "description": NEXT_PAGE }));
+        self.query_parameters(&[
             ("after?", "Returns only results after this ID.", json!("")),
             ("limit?", limit.as_str(), integer_in(0, u64::MAX)),
         ])
-        .responds(200, json!({ name: [entry], "next?": next }))
+        .example_response(200, json!({ name: [entry], "next?": next }))
     }
 
     /// The query parameters and the body that the operation accepts.
-    pub(in crate::http) fn input(&self) -> AcceptedInput {
+    pub(in crate::http) fn accepted_input(&self) -> AcceptedInput {
         let query = self.parameters.iter().filter(|parameter| parameter["in"] == "query");
         let parameters = query.filter_map(|parameter| parameter["name"].as_str()).map(str::to_owned).collect();
         AcceptedInput { method: self.method, path: self.path.clone(), parameters, has_body: self.takes.is_some() }
@@ -275,7 +275,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
             "description": auth_description(self.caller),
             "parameters": self.parameters,
             "responses": responses,
-            "security": security(self.caller),
+            "security": security_requirements(self.caller),
         });
         if self.parameters.iter().any(|parameter| parameter["name"] == "limit") {
             let link =
@@ -344,7 +344,7 @@ fn auth_description(caller: AllowedCaller) -> &'static str {
 }
 
 /// The security requirements for a kind of caller. Their names refer to the document's `securitySchemes`.
-fn security(caller: AllowedCaller) -> Value {
+fn security_requirements(caller: AllowedCaller) -> Value {
     match caller {
         AllowedCaller::Anonymous => json!([]),
         AllowedCaller::Client => json!([{ "client": [] }, {}]),

@@ -5,20 +5,20 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 
 use super::super::pages::{PageContext, Site};
-use super::document;
+use super::build_document;
 use crate::http::pages::response::render;
 
 #[derive(Template)]
 #[template(path = "api.html")]
 struct ApiPage {
     site: Site,
-    sections: Vec<Section>,
+    sections: Vec<SectionDoc>,
     /// The schemas that operations refer to by name.
     schemas: Vec<(String, SchemaDoc)>,
 }
 
 /// The section of the page with the operations for one kind of caller.
-struct Section {
+struct SectionDoc {
     name: String,
     about: String,
     operations: Vec<OperationDoc>,
@@ -56,49 +56,57 @@ struct FieldDoc {
     is_needed: bool,
 }
 
-pub(super) async fn show(app: PageContext) -> Response {
-    let document = document(&app);
+pub(super) async fn show_api_page(app: PageContext) -> Response {
+    let document = build_document(&app);
     let sections = document["tags"].as_array().into_iter().flatten();
-    let sections = sections.map(|tag| section(&document, &text(&tag["name"]), text(&tag["description"]))).collect();
-    let schemas = members(&document["components"]["schemas"]);
+    let sections = sections
+        .map(|tag| section_doc(&document, &plain_description(&tag["name"]), plain_description(&tag["description"])))
+        .collect();
+    let schemas = object_entries(&document["components"]["schemas"]);
     let schemas = schemas.map(|(name, schema)| (name.clone(), schema_doc(schema))).collect();
     render(&ApiPage { site: app.in_english().site(), sections, schemas })
 }
 
-fn section(document: &Value, name: &str, about: String) -> Section {
-    let all = members(&document["paths"]).flat_map(|(path, methods)| members(methods).map(move |each| (path, each)));
+fn section_doc(document: &Value, name: &str, about: String) -> SectionDoc {
+    let all = object_entries(&document["paths"])
+        .flat_map(|(path, methods)| object_entries(methods).map(move |each| (path, each)));
     let own = all.filter(|(_, (_, operation))| operation["tags"][0] == name);
     let operations =
         own.map(|(path, (method, operation))| operation_doc(document, path, method, operation)).collect();
-    Section { name: name.to_owned(), about, operations }
+    SectionDoc { name: name.to_owned(), about, operations }
 }
 
 fn operation_doc(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
     let parameters = operation["parameters"].as_array().into_iter().flatten();
-    let answers = members(&operation["responses"]).map(|(status, answer)| ResponseDoc {
+    let answers = object_entries(&operation["responses"]).map(|(status, answer)| ResponseDoc {
         status: status.clone(),
-        about: text(&answer["description"]),
-        content: content(answer),
+        about: plain_description(&answer["description"]),
+        content: content_docs(answer),
     });
     OperationDoc {
         method: method.to_uppercase(),
         path: path.to_owned(),
-        about: text(&operation["summary"]),
-        who: text(&operation["description"]),
+        about: plain_description(&operation["summary"]),
+        who: plain_description(&operation["description"]),
         parameters: parameters
             .map(|parameter| {
                 let is_needed = parameter["required"] == true;
-                field(&text(&parameter["name"]), &parameter["schema"], text(&parameter["description"]), is_needed)
+                field_doc(
+                    &plain_description(&parameter["name"]),
+                    &parameter["schema"],
+                    plain_description(&parameter["description"]),
+                    is_needed,
+                )
             })
             .collect(),
-        takes: content(&operation["requestBody"]),
+        takes: content_docs(&operation["requestBody"]),
         answers: answers.collect(),
-        curl: curl(document, path, method, operation),
+        curl: curl_example(document, path, method, operation),
     }
 }
 
-fn content(value: &Value) -> Vec<(String, SchemaDoc)> {
-    members(&value["content"])
+fn content_docs(value: &Value) -> Vec<(String, SchemaDoc)> {
+    object_entries(&value["content"])
         .map(|(content_type, content)| (content_type.clone(), schema_doc(&content["schema"])))
         .collect()
 }
@@ -115,14 +123,14 @@ fn schema_doc(schema: &Value) -> SchemaDoc {
     }
     let is_needed =
         |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|value| value == name));
-    let own = members(&schema["properties"]);
-    merged
-        .fields
-        .extend(own.map(|(name, schema)| field(name, schema, text(&schema["description"]), is_needed(name))));
+    let own = object_entries(&schema["properties"]);
+    merged.fields.extend(
+        own.map(|(name, schema)| field_doc(name, schema, plain_description(&schema["description"]), is_needed(name))),
+    );
     merged
 }
 
-fn field(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
+fn field_doc(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
     FieldDoc { name: name.to_owned(), kind: describe_type(schema), about, is_needed }
 }
 
@@ -131,17 +139,18 @@ fn describe_type(schema: &Value) -> String {
     if let Some(name) = ref_name(schema) {
         return name.to_owned();
     }
-    let list = |values: &Value| values.as_array().map(|values| values.iter().map(text).collect::<Vec<_>>());
+    let list =
+        |values: &Value| values.as_array().map(|values| values.iter().map(plain_description).collect::<Vec<_>>());
     if let Some(values) = list(&schema["enum"]) {
         return values.join(", ");
     }
     if let Some(choices) = schema["anyOf"].as_array() {
         return choices.iter().map(describe_type).collect::<Vec<_>>().join(" or ");
     }
-    match list(&schema["type"]).unwrap_or_else(|| vec![text(&schema["type"])]) {
+    match list(&schema["type"]).unwrap_or_else(|| vec![plain_description(&schema["type"])]) {
         types if types[0] == "array" => format!("list of {}", describe_type(&schema["items"])),
         types if types[0] == "object" && schema["properties"].is_object() => {
-            let names: Vec<&str> = members(&schema["properties"]).map(|(name, _)| name.as_str()).collect();
+            let names: Vec<&str> = object_entries(&schema["properties"]).map(|(name, _)| name.as_str()).collect();
             format!("object with {}", names.join(", "))
         }
         types => types.into_iter().filter(|name| name != "null").collect(),
@@ -153,13 +162,14 @@ fn ref_name(schema: &Value) -> Option<&str> {
 }
 
 /// An example `curl` command. Values that the reader has to fill in are shell variables.
-fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String {
+fn curl_example(document: &Value, path: &str, method: &str, operation: &Value) -> String {
     let variable = |name: &str| format!("${}", name.to_uppercase());
-    let (mut address, mut line) = (format!("{}{path}", text(&document["servers"][0]["url"])), "curl".to_owned());
+    let (mut address, mut line) =
+        (format!("{}{path}", plain_description(&document["servers"][0]["url"])), "curl".to_owned());
     let mut separator = '?';
     for parameter in operation["parameters"].as_array().into_iter().flatten().filter(|each| each["required"] == true)
     {
-        let name = text(&parameter["name"]);
+        let name = plain_description(&parameter["name"]);
         if parameter["in"] == "path" {
             address = address.replace(&format!("{{{name}}}"), &variable(&name));
         } else {
@@ -167,11 +177,11 @@ fn curl(document: &Value, path: &str, method: &str, operation: &Value) -> String
             separator = '&';
         }
     }
-    let takes = members(&operation["requestBody"]["content"]).next();
+    let takes = object_entries(&operation["requestBody"]["content"]).next();
     if !(method == "get" || method == "post" && takes.is_some()) {
         line += &format!(" -X {}", method.to_uppercase());
     }
-    line += match members(&operation["security"][0]).next().map(|(name, _)| name.as_str()) {
+    line += match object_entries(&operation["security"][0]).next().map(|(name, _)| name.as_str()) {
         Some("client") => " -u \"$CLIENT_ID:$CLIENT_SECRET\"",
         Some("token") => " -H \"Authorization: Bearer $TOKEN\"",
         Some("session") => " -b cookies.txt",
@@ -189,18 +199,19 @@ fn curl_body_args(content_type: &str, example: &Value) -> String {
     let quoted = |text: String| format!("'{}'", text.replace('\'', r"'\''"));
     match example {
         Value::Object(_) if content_type == "application/json" => format!(" --json {}", quoted(example.to_string())),
-        Value::Object(fields) => {
-            fields.iter().map(|(name, value)| format!(" -d {}", quoted(format!("{name}={}", text(value))))).collect()
-        }
-        other => format!(" -H 'Content-Type: {content_type}' --data-binary {}", text(other)),
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(name, value)| format!(" -d {}", quoted(format!("{name}={}", plain_description(value)))))
+            .collect(),
+        other => format!(" -H 'Content-Type: {content_type}' --data-binary {}", plain_description(other)),
     }
 }
 
-fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn object_entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flat_map(Map::iter)
 }
 
 /// A description without its Markdown code marks.
-fn text(value: &Value) -> String {
+fn plain_description(value: &Value) -> String {
     value.as_str().unwrap_or_default().replace('`', "")
 }

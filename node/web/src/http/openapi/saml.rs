@@ -1,4 +1,4 @@
-//! The operations of the SAML identity provider.
+//! Describes the SAML identity provider's endpoints for the OpenAPI document.
 
 use serde_json::json;
 
@@ -24,14 +24,14 @@ pub(super) fn identity_provider() -> Vec<Operation> {
             .responds_as(200, "application/x-pem-file", json!("")),
         signing_in(
             get("/saml/{id}/sso", "Single sign-on service with the HTTP-Redirect binding.")
-                .query(&[request, relay_state.clone()]),
+                .query_parameters(&[request, relay_state.clone()]),
         ),
         failing(
             post("/saml/{id}/sso", "Single sign-on service with the HTTP-POST binding.")
-                .accepts(FORM, form, json!({ "SAMLRequest": "PHNhbWxwOkF1dGhuUmVxdWVzdC…" }))
+                .request_body(FORM, form, json!({ "SAMLRequest": "PHNhbWxwOkF1dGhuUmVxdWVzdC…" }))
                 .responds_empty(&[303]),
         ),
-        signing_in(get("/saml/{id}/login", "Starts an IdP-initiated sign-in.").query(&[relay_state])),
+        signing_in(get("/saml/{id}/login", "Starts an IdP-initiated sign-in.").query_parameters(&[relay_state])),
         signing_in(get("/saml/{id}/continue", "Continues a sign-in. Only Symbolon redirects browsers to it.")),
     ]
 }

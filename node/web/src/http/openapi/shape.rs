@@ -23,11 +23,11 @@ pub(super) fn infer_schema(example: &Value) -> Value {
         Value::Number(_) => json!({ "type": "integer" }),
         Value::String(_) => json!({ "type": "string" }),
         Value::Array(items) => json!({ "type": "array", "items": items.first().map_or(json!({}), infer_schema) }),
-        Value::Object(members) => members.get("$schema").cloned().unwrap_or_else(|| object(members)),
+        Value::Object(members) => members.get("$schema").cloned().unwrap_or_else(|| object_schema(members)),
     }
 }
 
-fn object(members: &Map<String, Value>) -> Value {
+fn object_schema(members: &Map<String, Value>) -> Value {
     let named = members.iter().filter(|(name, _)| *name != "*");
     let properties: Map<String, Value> =
         named.clone().map(|(name, value)| (name.trim_end_matches('?').to_owned(), infer_schema(value))).collect();
@@ -43,33 +43,33 @@ fn object(members: &Map<String, Value>) -> Value {
 }
 
 /// Wraps a schema so that it can be embedded in an example.
-pub(super) fn schema(schema: Value) -> Value {
+pub(super) fn embed_schema(schema: Value) -> Value {
     json!({ "$schema": schema })
 }
 
 /// A reference to one of the [`named_schemas`].
 pub(in crate::http) fn schema_ref(name: &str) -> Value {
-    schema(json!({ "$ref": format!("#/components/schemas/{name}") }))
+    embed_schema(json!({ "$ref": format!("#/components/schemas/{name}") }))
 }
 
 /// An object with the fields of all the examples.
 pub(in crate::http) fn all_of(examples: &[Value]) -> Value {
-    schema(json!({ "allOf": examples.iter().map(infer_schema).collect::<Vec<_>>() }))
+    embed_schema(json!({ "allOf": examples.iter().map(infer_schema).collect::<Vec<_>>() }))
 }
 
 /// A value like the example, or `null`.
 pub(super) fn nullable(example: &Value) -> Value {
-    schema(json!({ "anyOf": [infer_schema(example), { "type": "null" }] }))
+    embed_schema(json!({ "anyOf": [infer_schema(example), { "type": "null" }] }))
 }
 
 /// An integer within these inclusive bounds.
 pub(in crate::http) fn integer_in(min: i64, max: u64) -> Value {
-    schema(json!({ "type": "integer", "minimum": min, "maximum": max }))
+    embed_schema(json!({ "type": "integer", "minimum": min, "maximum": max }))
 }
 
 /// A string that matches a regular expression.
 pub(super) fn string_matching(pattern: &str) -> Value {
-    schema(json!({ "type": "string", "pattern": pattern }))
+    embed_schema(json!({ "type": "string", "pattern": pattern }))
 }
 
 /// The schema of objects like the example, without additional fields, which the JSON parsers refuse.
@@ -82,7 +82,7 @@ pub(super) fn closed_schema(example: &Value) -> Value {
 }
 
 pub(super) fn one_of<'a>(texts: impl IntoIterator<Item = &'a str>) -> Value {
-    schema(json!({ "type": "string", "enum": texts.into_iter().collect::<Vec<_>>() }))
+    embed_schema(json!({ "type": "string", "enum": texts.into_iter().collect::<Vec<_>>() }))
 }
 
 /// The schema of a request with the fields of a type and those of `more`. The type's fields accept `null`, which
@@ -150,7 +150,7 @@ pub(crate) fn client_schema() -> Value {
 /// The schemas that operations refer to by name.
 pub(super) fn named_schemas() -> Value {
     let mut new_user = infer_schema(&request::<UserBody>());
-    let user_update = request_schema(schema_of::<Profile>(), &schema(new_user.clone()));
+    let user_update = request_schema(schema_of::<Profile>(), &embed_schema(new_user.clone()));
     new_user["required"] = json!(["username"]);
     let client_update = request_schema(
         client_schema(),
@@ -167,13 +167,13 @@ pub(super) fn named_schemas() -> Value {
         "ClientProfile": with_read_only(client_update, &response::<ClientResponse>()),
         "NewClient": request_schema(client_schema(), &json!({ "client_id?": nullable(&json!("")), "client_secret?": nullable(&json!("")), "saml_metadata?": nullable(&json!("")) })),
         "Client": response_schema(client_schema(), &response::<ClientResponse>()),
-        "NewUser": request_schema(schema_of::<Profile>(), &schema(new_user)),
+        "NewUser": request_schema(schema_of::<Profile>(), &embed_schema(new_user)),
         "UserProfile": with_read_only(user_update, &response::<UserResponse>()),
         "User": response_schema(schema_of::<Profile>(), &response::<UserResponse>()),
         "GroupProfile": with_read_only(group_update, &response::<GroupResponse>()),
         "Group": response_schema(schema_of::<Group>(), &response::<GroupResponse>()),
     });
-    let plain = CollectionInfo::plain().flat_map(|(_, plain)| {
+    let plain = CollectionInfo::crud_collections().flat_map(|(_, plain)| {
         let (sent, told) = (
             request_schema((plain.schema)(), &json!({})),
             response_schema((plain.schema)(), &response::<PlainEntry>()),

@@ -15,10 +15,10 @@ use crate::recipes::values::read_private_ca;
 pub(in crate::http) const PATH: &str = "/ca.pem";
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ca.pem", get(download))
+    Routes::new().route("/ca.pem", get(download_ca_certificate))
 }
 
-async fn download(State(app): State<Arc<App>>) -> Response {
+async fn download_ca_certificate(State(app): State<Arc<App>>) -> Response {
     let ca_files = app.ca_files.clone();
     let read = move || read_private_ca(&ca_files?.ca_path()?);
     match app.blocking_pool.compute(read).await.flatten() {

@@ -1,19 +1,19 @@
 //! Reports conflicting edits. Alarms are public, so only the warnings for administrators name the objects.
 
 use symbolon_api::readiness::Condition;
-use symbolon_core::state::{Conflict, View};
+use symbolon_core::state::{EditConflict, View};
 
 const MAX_WARNINGS: usize = 20;
 
 /// Versions without a history raise no alarm, because an upgrade can find some that are years old.
-pub(super) fn alarm(view: &View) -> Option<(&'static str, String)> {
+pub(super) fn conflict_alarm(view: &View) -> Option<(&'static str, String)> {
     let detail =
         "concurrent edits conflict, so one was discarded or an object is suspended: review them in the console";
     view.conflicts().any(|conflict| conflict.is_merged).then(|| ("edit_conflict", detail.to_owned()))
 }
 
-pub(in crate::http) fn warnings(view: &View) -> Vec<Condition> {
-    let describe = |conflict: Conflict<'_>| {
+pub(in crate::http) fn conflict_warnings(view: &View) -> Vec<Condition> {
+    let describe = |conflict: EditConflict<'_>| {
         let (object, issuer) = (format!("{:?}", conflict.cell), view.config.issuer.trim_end_matches('/'));
         let fields = Vec::from_iter(conflict.fields.iter().map(String::as_str)).join(", ");
         let detail = match conflict.is_suspended {

@@ -34,11 +34,11 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
-        .route("/readyz", get(ready))
-        .route("/metrics", get(metrics))
+        .route("/readyz", get(serve_readiness))
+        .route("/metrics", get(serve_metrics))
 }
 
-async fn ready(State(app): State<Arc<App>>) -> Response {
+async fn serve_readiness(State(app): State<Arc<App>>) -> Response {
     let body = readiness(&app);
     let status = if body.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, to_json(body)).into_response()
@@ -50,9 +50,9 @@ pub(super) fn readiness(app: &App) -> Readiness {
     let to_condition =
         |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
     let untrusted = app.tls.as_ref().and_then(|tls| tls.load().unready_reason(app.now()));
-    let reasons: Vec<Condition> = app.handle.reasons().iter().chain(&untrusted).map(to_condition).collect();
-    let mut tls_alarms = served_certificate(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
-    for (name, detail) in acme(app).map_or_else(Vec::new, |acme| acme.alarms(app.now())) {
+    let reasons: Vec<Condition> = app.handle.not_ready_reasons().iter().chain(&untrusted).map(to_condition).collect();
+    let mut tls_alarms = served_certificate(app).map_or_else(Vec::new, |certificate| certificate.problems(app.now()));
+    for (name, detail) in acme_state(app).map_or_else(Vec::new, |acme| acme.alarms(app.now())) {
         // Each alarm is one time series, so its name must not appear twice.
         match tls_alarms.iter_mut().find(|(other, _)| *other == name) {
             Some((_, first)) => *first = format!("{first}; {detail}"),
@@ -61,11 +61,12 @@ pub(super) fn readiness(app: &App) -> Readiness {
     }
     let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&tls_alarms).chain(&app.rechecks.alarms()).map(to_condition).collect();
-    alarms.extend(backups::alarm(app).iter().map(to_condition));
-    let can_receive = |peer: &_| app.members.others().contains(peer) && audit_repair::is_supported(&view, *peer);
+    alarms.extend(backups::backup_alarm(app).iter().map(to_condition));
+    let can_receive =
+        |peer: &_| app.members.other_members().contains(peer) && audit_repair::is_supported(&view, *peer);
     alarms.extend(app.audit_backlogs.alarm(can_receive).iter().map(to_condition));
-    alarms.extend(conflicts::alarm(&view).iter().map(to_condition));
-    alarms.extend(app.name_alarms.current(&view).iter().map(to_condition));
+    alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
+    alarms.extend(app.name_alarms.current_alarms(&view).iter().map(to_condition));
     alarms.extend(app.negotiator.alarm(&view).iter().map(to_condition));
     alarms.extend(super::apps::saml::alarms(&view, app.now()).iter().map(to_condition));
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
@@ -77,26 +78,31 @@ pub(super) fn served_certificate(app: &App) -> Option<CertificateReport> {
 }
 
 /// The ACME state, if ACME is enabled.
-pub(super) fn acme(app: &App) -> Option<Arc<AcmeState>> {
+pub(super) fn acme_state(app: &App) -> Option<Arc<AcmeState>> {
     app.tls.as_ref()?.load().acme.clone()
 }
 
-async fn metrics(State(app): State<Arc<App>>) -> Response {
+async fn serve_metrics(State(app): State<Arc<App>>) -> Response {
     // While the store is failing, the replica may not respond. The other metrics must still be served.
-    let stats = tokio::time::timeout(REPORT_TIMEOUT, app.handle.report()).await.ok().flatten();
+    let stats = tokio::time::timeout(REPORT_TIMEOUT, app.handle.gossip_stats()).await.ok().flatten();
     let (view, health) = (app.handle.view(), readiness(&app));
-    let counts = app.counts.of(&view, app.clock.now().tick);
-    app.meters.members(["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)));
+    let counts = app.counts.get_or_count(&view, app.clock.now().tick);
+    app.meters.set_object_counts(
+        ["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)),
+    );
     if let Some(space) = app.storage.room() {
         app.meters.disk_space(space);
     }
-    let acme_expiry = acme(&app).and_then(|acme| {
-        let (status, expiry) = (acme.status().clone(), acme.certificate.load_full().map(|own| own.judged.ends()));
-        app.meters.acme(expiry, status.next_order, (status.issued, status.failed));
+    let acme_expiry = acme_state(&app).and_then(|acme| {
+        let (status, expiry) =
+            (acme.status().clone(), acme.certificate.load_full().map(|own| own.judged.expires_at()));
+        app.meters.set_acme_metrics(expiry, status.next_order, (status.issued, status.failed));
         expiry
     });
     if let Some(certificate) = served_certificate(&app) {
-        app.meters.certificate_ends(acme_expiry.map_or(certificate.ends(), |expiry| expiry.min(certificate.ends())));
+        app.meters.set_certificate_expiry(
+            acme_expiry.map_or(certificate.expires_at(), |expiry| expiry.min(certificate.expires_at())),
+        );
     }
     let mut text = app.meters.render(app.handle.load(), &view, health.ready, stats.as_deref());
     text += &info_metrics(&view, &health);
@@ -124,16 +130,16 @@ pub(super) struct CountCache {
 }
 
 impl CountCache {
-    pub(super) fn of(&self, view: &View, now: Tick) -> BTreeMap<String, usize> {
+    pub(super) fn get_or_count(&self, view: &View, now: Tick) -> BTreeMap<String, usize> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         match &*last {
             Some((at, counts)) if now.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
-            _ => last.insert((now, count(view))).1.clone(),
+            _ => last.insert((now, count_objects(view))).1.clone(),
         }
     }
 }
 
-fn count(view: &View) -> BTreeMap<String, usize> {
+fn count_objects(view: &View) -> BTreeMap<String, usize> {
     let totals = [
         ("signing_keys", view.token_keys.len()),
         ("cluster_nodes", view.nodes.len()),

@@ -10,7 +10,7 @@ use symbolon_core::state::{Capability, View};
 pub(in crate::http) struct NameAlarms(Mutex<Option<(VersionVector, bool)>>);
 
 impl NameAlarms {
-    pub(super) fn current(&self, view: &View) -> Vec<(&'static str, String)> {
+    pub(super) fn current_alarms(&self, view: &View) -> Vec<(&'static str, String)> {
         if !view.has_aliases() {
             return Vec::new();
         }

@@ -24,13 +24,13 @@ use zeroize::Zeroizing;
 
 use crate::http::login::new_password::easy_to_guess;
 use crate::http::login::sign_in::AFTER_SETUP;
-use crate::http::login::sign_in_pages::asset;
+use crate::http::login::sign_in_pages::serve_asset;
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::{error, read};
 use crate::http::pages::problem::message_page;
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::http::pages::{PageContext, Site};
-use crate::http::{ApiError, catch_panic, date, names_one_host};
+use crate::http::{ApiError, catch_panic, date_header, names_one_host};
 use crate::i18n::{SafeHtml, Texts};
 use crate::setup::first_start::{SetupError, SetupForm, SetupState, link};
 
@@ -75,7 +75,9 @@ pub struct SetupResponder {
 
 impl SetupResponder {
     pub fn new(state: Arc<SetupState>) -> SetupResponder {
-        let page = Router::new().route(link::PATH, get(show).post(submit)).route("/ui/assets/{name}", get(asset));
+        let page = Router::new()
+            .route(link::PATH, get(show_form).post(submit_form))
+            .route("/ui/assets/{name}", get(serve_asset));
         let router = page.merge(for_health_checks()).fallback(not_set_up).with_state(state.clone());
         SetupResponder { router, state }
     }
@@ -88,19 +90,21 @@ impl SetupResponder {
 }
 
 fn for_health_checks() -> Router<Arc<SetupState>> {
-    Router::new().route("/livez", get(|| async { axum::Json(json!({ "alive": true })) })).route("/readyz", get(ready))
+    Router::new()
+        .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
+        .route("/readyz", get(serve_not_ready))
 }
 
 impl server::Respond for SetupResponder {
     fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> BoxFuture<Response<Body>> {
         Box::pin(async move {
             let mut response = match names_one_host(&request) {
-                true => catch_panic(server::route(self.router.clone(), request)).await,
+                true => catch_panic(server::call_router(self.router.clone(), request)).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
             };
-            response.headers_mut().insert(DATE, date(self.state.now()));
+            response.headers_mut().insert(DATE, date_header(self.state.now()));
             response
         })
     }
@@ -125,7 +129,7 @@ struct SetupRequest<'a> {
 impl<'a> SetupRequest<'a> {
     fn new(state: &'a SetupState, headers: &'a HeaderMap, address: &'a Uri) -> SetupRequest<'a> {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        SetupRequest { state, headers, text: state.languages.choose("", accepted), path: address.path() }
+        SetupRequest { state, headers, text: state.languages.negotiate("", accepted), path: address.path() }
     }
 
     fn site(&self) -> Site {
@@ -171,7 +175,7 @@ impl<'a> SetupRequest<'a> {
         problem: Option<SafeHtml<'b>>,
     ) -> SetupPage<'b> {
         let configured = self.state.chosen_address();
-        let host = acme::host(&with_default_scheme(configured.unwrap_or(address).trim()));
+        let host = acme::url_host(&with_default_scheme(configured.unwrap_or(address).trim()));
         let acme = self.state.acme_offer().map(|settings| AcmeOffer {
             ca: settings.ca_name(),
             terms_url: settings.terms_url(),
@@ -207,7 +211,7 @@ fn query_token(address: &Uri) -> &str {
     query.split('&').find_map(|pair| pair.strip_prefix("token=")).unwrap_or_default()
 }
 
-async fn show(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+async fn show_form(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
     match state.is_valid_token(token) {
         true => render(&caller.page(token, &caller.address(), DEFAULT_ADMIN_NAME, None)),
@@ -215,7 +219,7 @@ async fn show(State(state): State<Arc<SetupState>>, headers: HeaderMap, address:
     }
 }
 
-async fn submit(
+async fn submit_form(
     State(state): State<Arc<SetupState>>,
     ConnectInfo(peer): ConnectInfo<std::net::SocketAddr>,
     headers: HeaderMap,
@@ -253,7 +257,7 @@ async fn submit(
         Err(SetupError::InvalidAddress) => show_error(text.wrong_address()),
         Err(SetupError::Insecure) => show_error(text.insecure()),
         Err(SetupError::Acme) => show_error(text.acme_unavailable()),
-        Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.say(&reason))),
+        Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.localize_text(&reason))),
         Err(SetupError::Password(weakness)) => {
             let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
             show_error(weakness.and_then(|weakness| easy_to_guess(&caller.text, weakness)).unwrap_or_else(limits))
@@ -263,12 +267,12 @@ async fn submit(
         }
         Err(SetupError::Failed(problem)) => {
             tracing::error!(problem, "could not create the node");
-            show_error(text.failed(&*caller.text.say(&problem)))
+            show_error(text.failed(&*caller.text.localize_text(&problem)))
         }
     }
 }
 
-async fn ready() -> Response {
+async fn serve_not_ready() -> Response {
     let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: NOT_SET_UP_MESSAGE.to_owned() }];
     let body = Readiness { ready: false, reasons, alarms: Vec::new(), version: env!("CARGO_PKG_VERSION").to_owned() };
     (StatusCode::SERVICE_UNAVAILABLE, to_json(body)).into_response()
@@ -276,7 +280,7 @@ async fn ready() -> Response {
 
 /// Handles all other paths. Status 503 lets a load balancer try another node.
 async fn not_set_up(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
-    let refusal = ApiError::new(503, "not_set_up", NOT_SET_UP_MESSAGE).retry().into_response();
+    let refusal = ApiError::new(503, "not_set_up", NOT_SET_UP_MESSAGE).retryable().into_response();
     if !error::accepts_html(&headers) {
         return refusal;
     }

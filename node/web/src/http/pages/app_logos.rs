@@ -15,7 +15,7 @@ use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
 /// The SVG logos of recipes, by recipe name.
-const BUNDLED: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/logos.rs"));
+const BUNDLED_LOGOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/logos.rs"));
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
@@ -25,16 +25,16 @@ pub(in crate::http) fn routes() -> Routes {
 
 /// The URL of a recipe's bundled logo.
 pub(in crate::http) fn recipe_url(root: &str, name: &str) -> Option<String> {
-    BUNDLED.iter().any(|(known, _)| *known == name).then(|| format!("{root}/ui/assets/recipes/{name}"))
+    BUNDLED_LOGOS.iter().any(|(known, _)| *known == name).then(|| format!("{root}/ui/assets/recipes/{name}"))
 }
 
 /// The URL of an app's logo: the uploaded one, or else `external`, or else that of its recipe.
-pub(in crate::http) fn url(view: &View, id: &str, external: Option<&str>) -> Option<String> {
+pub(in crate::http) fn logo_url(view: &View, id: &str, external: Option<&str>) -> Option<String> {
     let root = path_prefix(&view.config.issuer);
     if let Some(logo) = view.app_logo(id) {
         // Form encoding writes a space as `+`, which a path would not decode.
         let segment: String = url::form_urlencoded::byte_serialize(id.as_bytes()).collect();
-        return Some(format!("{root}/ui/assets/apps/{}?{}", segment.replace('+', "%20"), version(logo)));
+        return Some(format!("{root}/ui/assets/apps/{}?{}", segment.replace('+', "%20"), version_query(logo)));
     }
     let of_recipe = || recipe_url(&root, view.get::<Client>(id)?.recipe.as_ref()?.get("recipe")?);
     external.map(str::to_owned).or_else(of_recipe)
@@ -42,10 +42,10 @@ pub(in crate::http) fn url(view: &View, id: &str, external: Option<&str>) -> Opt
 
 /// The URL of the logo on the pages of an authorization request.
 pub(in crate::http) fn request_url(view: &View, app: &oauth::App) -> Option<String> {
-    url(view, &app.id, app.logo_uri.as_deref())
+    logo_url(view, &app.id, app.logo_uri.as_deref())
 }
 
-fn version(logo: &AppLogo) -> String {
+fn version_query(logo: &AppLogo) -> String {
     format!("v={:016x}", logo.version)
 }
 
@@ -55,19 +55,19 @@ async fn serve_uploaded(
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
     let view = app.handle.view();
-    let logo = view.app_logo(&id).ok_or_else(missing)?;
+    let logo = view.app_logo(&id).ok_or_else(no_logo_error)?;
     // A node that lags behind must not have its old image cached under the new URL.
-    let caching = if query == Some(version(logo)) { "public, max-age=31536000, immutable" } else { "no-cache" };
-    Ok(image(&logo.media_type, logo.image.clone().into(), caching))
+    let caching = if query == Some(version_query(logo)) { "public, max-age=31536000, immutable" } else { "no-cache" };
+    Ok(image_response(&logo.media_type, logo.image.clone().into(), caching))
 }
 
 async fn serve_bundled(PathParams(name): PathParams) -> Result<Response, ApiError> {
-    let (_, svg) = BUNDLED.iter().find(|(known, _)| *known == name).ok_or_else(missing)?;
-    Ok(image("image/svg+xml", Bytes::from_static(svg.as_bytes()), "public, max-age=86400"))
+    let (_, svg) = BUNDLED_LOGOS.iter().find(|(known, _)| *known == name).ok_or_else(no_logo_error)?;
+    Ok(image_response("image/svg+xml", Bytes::from_static(svg.as_bytes()), "public, max-age=86400"))
 }
 
 /// A response with an image that cannot run scripts or load anything, even if it is opened as a page.
-pub(in crate::http) fn image(media_type: &str, bytes: Bytes, caching: &str) -> Response {
+pub(in crate::http) fn image_response(media_type: &str, bytes: Bytes, caching: &str) -> Response {
     let headers = [
         (CONTENT_TYPE, media_type),
         (CACHE_CONTROL, caching),
@@ -77,6 +77,6 @@ pub(in crate::http) fn image(media_type: &str, bytes: Bytes, caching: &str) -> R
     (headers, bytes).into_response()
 }
 
-pub(in crate::http) fn missing() -> ApiError {
+pub(in crate::http) fn no_logo_error() -> ApiError {
     ApiError::new(404, "not_found", "this app has no logo")
 }

@@ -32,7 +32,7 @@ pub(in crate::http) struct LogoStyle {
 }
 
 impl LogoStyle {
-    pub(super) fn of(branding: &Branding) -> LogoStyle {
+    pub(super) fn from_branding(branding: &Branding) -> LogoStyle {
         let (logo, has_dark_logo) = (branding.logo.as_ref(), branding.dark_logo.is_some());
         LogoStyle {
             has_dark_logo,
@@ -44,20 +44,20 @@ impl LogoStyle {
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/assets/logo", get(logo))
-        .route("/ui/assets/dark-logo", get(dark_logo))
-        .route("/ui/assets/accent.css", get(accent))
+        .route("/ui/assets/logo", get(serve_logo))
+        .route("/ui/assets/dark-logo", get(serve_dark_logo))
+        .route("/ui/assets/accent.css", get(serve_accent_css))
 }
 
-async fn logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
-    image(&app, &request, app.branding().logo.as_ref())
+async fn serve_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    logo_response(&app, &request, app.branding().logo.as_ref())
 }
 
-async fn dark_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
-    image(&app, &request, app.branding().dark_logo.as_ref())
+async fn serve_dark_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    logo_response(&app, &request, app.branding().dark_logo.as_ref())
 }
 
-fn image(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {
+fn logo_response(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {
     let Some(logo) = logo else { return not_configured() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox";
@@ -66,9 +66,9 @@ fn image(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {
     (headers, with_cache_headers(app, request, logo.bytes.clone())).into_response()
 }
 
-async fn accent(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+async fn serve_accent_css(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
     let Some(accent) = app.branding().accent else { return not_configured() };
-    ([(CONTENT_TYPE, "text/css")], with_cache_headers(&app, &request, accent.style().into())).into_response()
+    ([(CONTENT_TYPE, "text/css")], with_cache_headers(&app, &request, accent.style_sheet().into())).into_response()
 }
 
 /// Browsers revalidate the files of the cluster's settings, so that an administrator sees a change on the next page.

@@ -22,7 +22,7 @@ const LINK_REFILL_MS: u64 = 5 * 60 * 1000;
 /// The maximum number of characters of a name that an email includes.
 const MAX_NAME_CHARS: usize = 100;
 /// The default button colour: `--accent` in `symbolon.css`, which is legible on white and on black.
-const ACCENT: &str = "#0b6a5c";
+const DEFAULT_ACCENT: &str = "#0b6a5c";
 
 /// The recipient of an email.
 pub(in crate::http) struct Recipient {
@@ -85,7 +85,7 @@ impl App {
         let view = self.handle.view();
         let Profile { email, email_verified, .. } = view.user(user)?.profile;
         let email = email.as_ref().filter(|email| *email_verified != Some(false) && is_email_address(email))?;
-        (view.may_email_links(user) && self.mailer.is_there()).then(|| email.clone())
+        (view.may_email_links(user) && self.mailer.is_configured()).then(|| email.clone())
     }
 
     /// Mails a separate link, modelled on `template`, to its user at this address. Only the recipient sees the link,
@@ -94,16 +94,16 @@ impl App {
         let (user, purpose) = (template.user.clone(), template.purpose);
         let (actor, question) =
             (template.maker.clone(), MakeMailedLink { like: template, address: email.to_owned() });
-        let link: Link = self.ask(actor, question, None).await?.0?.ok_or(LoginFault::NotReady)?;
+        let link: Link = self.execute(actor, question, None).await?.0?.ok_or(LoginFault::NotReady)?;
         let kind = match purpose {
             LinkPurpose::Invitation => MailKind::Invitation((&link).into()),
             LinkPurpose::Reset => MailKind::Reset((&link).into()),
         };
-        let mail = self.compose(Recipient { user, email: email.to_owned() }, "", &kind);
+        let mail = self.compose_mail(Recipient { user, email: email.to_owned() }, "", &kind);
         self.mailer.submit(mail).await.map_err(|reason| match reason {
             SubmitError::QueueFull => {
                 let message = "this node's mail queue is full, so the link was not sent: try again later";
-                ApiError::new(503, "unavailable", message).retry()
+                ApiError::new(503, "unavailable", message).retryable()
             }
             SubmitError::Undeliverable => {
                 let message = "the link could not be emailed: an administrator can find the cause with `symbolon mail \
@@ -116,8 +116,8 @@ impl App {
     /// Like [`App::mail_link`], for a help desk member. The number of mails to one user is limited, so that a mailbox
     /// that defers them cannot fill the queue.
     pub(in crate::http) async fn mail_help_desk_link(&self, template: MakeLink, email: &str) -> Result<(), ApiError> {
-        let (user, refill_ms) = (template.user.clone(), LINK_REFILL_MS * self.nodes());
-        if !self.mailed_links.allows(user.clone(), refill_ms, self.clock.now().tick) {
+        let (user, refill_ms) = (template.user.clone(), LINK_REFILL_MS * self.node_count());
+        if !self.mailed_links.try_acquire(user.clone(), refill_ms, self.clock.now().tick) {
             let message = "too many links were emailed to this user: wait a few minutes, or ask an administrator";
             return Err(ApiError::new(429, "too_many_requests", message));
         }
@@ -126,11 +126,11 @@ impl App {
 
     /// Composes an email in the language of the recipient's profile, or else in one that the requesting browser
     /// accepts.
-    pub(in crate::http) fn compose(&self, recipient: Recipient, accepted: &str, kind: &MailKind<'_>) -> Message {
+    pub(in crate::http) fn compose_mail(&self, recipient: Recipient, accepted: &str, kind: &MailKind<'_>) -> Message {
         self.compose_in_zone(recipient, accepted, Zone::default(), kind)
     }
 
-    /// Like [`App::compose`], with the time zone to use if the reader's profile has none.
+    /// Like [`App::compose_mail`], with the time zone to use if the reader's profile has none.
     pub(in crate::http) fn compose_in_zone(
         &self,
         recipient: Recipient,
@@ -142,9 +142,9 @@ impl App {
         let view = self.handle.view();
         let Profile { name, locale, zoneinfo, .. } =
             view.user(&user).map(|user| user.profile.clone()).unwrap_or_default();
-        let zone = zoneinfo.as_deref().and_then(Zone::named).unwrap_or(zone);
+        let zone = zoneinfo.as_deref().and_then(Zone::from_name).unwrap_or(zone);
         let locale = locale.unwrap_or_default().replace('_', "-");
-        let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
+        let site = Site::new(self, self.branding.languages.negotiate(&locale, accepted));
         let user = shorten_name(view.user_name(&user));
         let name =
             name.map(|name| shorten_name(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| user.clone());
@@ -152,7 +152,7 @@ impl App {
         // arbitrary text to a third party.
         let name = if matches!(kind, MailKind::ConfirmEmail(_)) { "" } else { &name };
         let content = self.mail_content(&site, name, &user, &zone, kind);
-        let text = content.plain(&view.config.issuer);
+        let text = content.plain_text(&view.config.issuer);
         let (subject, html) = (content.subject.plain(), content.render().expect("a string takes all text"));
         let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
         let needs_trusted_mail = match kind {
@@ -205,7 +205,7 @@ impl App {
             }
             MailKind::CredentialsChanged(events) => {
                 let own = &site.text.security_mail;
-                let notes = events.iter().map(|event| describe(&site.text, *event)).chain([own.unexpected()]);
+                let notes = events.iter().map(|event| describe_event(&site.text, *event)).chain([own.unexpected()]);
                 (
                     own.subject(place),
                     own.lead(user, place, format_in_zone(&site.text, zone, self.now())),
@@ -215,7 +215,7 @@ impl App {
             }
             MailKind::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
         };
-        let colour = self.branding().accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
+        let colour = self.branding().accent.map_or_else(|| DEFAULT_ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
         let label = match kind {
             MailKind::ConfirmEmail(_) => site.text.confirm_email.button(),
@@ -228,7 +228,7 @@ impl App {
 
 impl MailContent<'_> {
     /// Renders the plain-text alternative to the HTML body.
-    fn plain(&self, issuer: &str) -> String {
+    fn plain_text(&self, issuer: &str) -> String {
         let mut paragraphs = vec![self.greeting.plain(), self.lead.plain()];
         paragraphs.extend(self.button.as_ref().map(|(words, link)| format!("{}:\n{link}", words.plain())));
         paragraphs.extend(self.notes.iter().map(SafeHtml::plain));
@@ -238,7 +238,7 @@ impl MailContent<'_> {
     }
 }
 
-fn describe(text: &Texts, event: CredentialEvent) -> SafeHtml<'_> {
+fn describe_event(text: &Texts, event: CredentialEvent) -> SafeHtml<'_> {
     let text = &text.security_mail;
     match event {
         CredentialEvent::PasswordSet => text.password_set(),
@@ -254,7 +254,7 @@ fn describe(text: &Texts, event: CredentialEvent) -> SafeHtml<'_> {
 
 /// Formats a timestamp with the name of its zone, such as `6 Nov 2026, 09:49 (Europe/Berlin)`.
 fn format_in_zone<'a>(text: &'a Texts, zone: &Zone, at: Wall) -> SafeHtml<'a> {
-    let local = zone.local(at);
+    let local = zone.to_local(at);
     match zone.name().as_str() {
         "UTC" => format_time(text, at),
         name => text.dates.zoned_moment(format_date(text, local), hour_and_minute(local), name),

@@ -60,7 +60,7 @@ impl PageContext {
         let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let pages = PageContext {
             app: app.clone(),
-            text: app.branding.languages.choose("", accepted),
+            text: app.branding.languages.negotiate("", accepted),
             accepted: accepted.into(),
         };
         pages.for_request(address.query().unwrap_or_default())
@@ -70,14 +70,14 @@ impl PageContext {
     pub(super) fn for_request(self, query: &str) -> PageContext {
         let form = query.contains("ui_locales=").then(|| Form::parse(query.as_bytes()).ok()).flatten();
         match form.as_ref().and_then(|form| form.get("ui_locales")) {
-            Some(asked) => PageContext { text: self.branding.languages.choose(asked, &self.accepted), ..self },
+            Some(asked) => PageContext { text: self.branding.languages.negotiate(asked, &self.accepted), ..self },
             None => self,
         }
     }
 
     /// The state for a page that exists in English alone.
     pub(super) fn in_english(self) -> PageContext {
-        PageContext { text: Languages::default().choose("", ""), ..self }
+        PageContext { text: Languages::default().negotiate("", ""), ..self }
     }
 
     pub(super) fn site(&self) -> Site {
@@ -120,9 +120,9 @@ impl Site {
         let branding = app.branding();
         let name = Some(branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
         let (has_logo, has_accent) = (branding.logo.is_some(), branding.accent.is_some());
-        let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());
+        let (host, has_passkeys) = (host.to_owned(), RelyingParty::for_issuer(issuer).is_some());
         let help = help_contact(&branding.help);
-        let logo_style = LogoStyle::of(&branding);
+        let logo_style = LogoStyle::from_branding(&branding);
         Site {
             text,
             host,
@@ -133,7 +133,7 @@ impl Site {
             root,
             has_passkeys,
             help,
-            names: NameLookup::of(app),
+            names: NameLookup::from_app(app),
         }
     }
 

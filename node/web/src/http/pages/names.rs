@@ -11,7 +11,7 @@ use crate::http::App;
 pub(in crate::http) struct NameLookup(Option<Arc<View>>);
 
 impl NameLookup {
-    pub(in crate::http) fn of(app: &App) -> NameLookup {
+    pub(in crate::http) fn from_app(app: &App) -> NameLookup {
         NameLookup(Some(Arc::clone(&app.handle.view())))
     }
 
@@ -24,7 +24,7 @@ impl NameLookup {
     }
 
     /// The username to show below a display name, unless the two are the same.
-    pub(in crate::http) fn beside(&self, key: &str, display_name: &str) -> Option<String> {
+    pub(in crate::http) fn secondary_username(&self, key: &str, display_name: &str) -> Option<String> {
         Some(self.user(key)).filter(|name| name != display_name)
     }
 }

@@ -75,8 +75,8 @@ pub(in crate::http) fn message_page(
     (status, render(&page)).into_response()
 }
 
-/// The page for people who sign in over HTTP although the issuer has HTTPS. Their browser would drop the session cookie, and they would have to sign
-/// in again and again.
+/// The page for users who sign in over HTTP although the issuer uses HTTPS. Their browser would drop the session
+/// cookie, which would cause a sign-in loop.
 pub(in crate::http) fn https_required_page(app: &PageContext, query: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let there = format!("{}/ui/sign-in?{query}", app.handle.view().config.issuer);

@@ -21,24 +21,27 @@ pub(in crate::http) fn render(page: &impl Template) -> Response {
 
 /// Renders a form again with its errors, with status 400.
 pub(in crate::http) fn reject_form(page: &impl Template) -> Response {
-    (StatusCode::BAD_REQUEST, after_form(page)).into_response()
+    (StatusCode::BAD_REQUEST, render_form_result(page)).into_response()
 }
 
 /// A page that answers a form, and holds no secret. The browser keeps it: else the back button would lead to a warning of the browser's own
 /// that the form must be sent once more.
-pub(in crate::http) fn after_form(page: &impl Template) -> Response {
+pub(in crate::http) fn render_form_result(page: &impl Template) -> Response {
     let mut response = render(page);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
     response
 }
 
 /// Extends the page's Content Security Policy to allow the app's external logo.
-pub(in crate::http) fn with_logo(response: Response, client: Option<&oauth::App>) -> Response {
-    with_logos(response, client.and_then(|client| client.logo_uri.as_deref()))
+pub(in crate::http) fn render_with_logo(response: Response, client: Option<&oauth::App>) -> Response {
+    render_with_logos(response, client.and_then(|client| client.logo_uri.as_deref()))
 }
 
 /// Lets a page load the logos of several apps.
-pub(in crate::http) fn with_logos<'a>(mut response: Response, logos: impl IntoIterator<Item = &'a str>) -> Response {
+pub(in crate::http) fn render_with_logos<'a>(
+    mut response: Response,
+    logos: impl IntoIterator<Item = &'a str>,
+) -> Response {
     let origins: BTreeSet<String> = logos.into_iter().filter_map(csp_origin).collect();
     let policy = response.headers().get(CONTENT_SECURITY_POLICY).and_then(|policy| policy.to_str().ok());
     let allowed: String = origins.iter().map(|origin| format!(" {origin}")).collect();

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::{
-    EXPIRY_INTERVAL, KeyRange, MAX_RANGES, RANGE_KEYS, Repair, advance_expiry_clock, deletable_before, is_supported,
+    AuditRepair, EXPIRY_INTERVAL, KeyRange, MAX_RANGES, RANGE_KEYS, advance_expiry_clock, deletable_before,
+    is_supported,
 };
 use symbolon_core::request::Actor;
 use symbolon_core::time::{Tick, Wall};
@@ -20,9 +21,9 @@ use tokio::time::{sleep, timeout};
 use super::query::audit::{KIND, RepairRequest};
 use crate::http::{App, Responder};
 
-const POLL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two transactions, in which the replica can commit.
-const PAUSE: Duration = Duration::from_millis(10);
+const TRANSACTION_PAUSE: Duration = Duration::from_millis(10);
 /// A query ends with the entry that exceeds this size, so that it fits its limit after escaping.
 const QUERY_BYTES: usize = 24 << 10;
 /// How long one request to leave works on the handover.
@@ -30,10 +31,10 @@ const HANDOVER_STEP: Duration = Duration::from_secs(5);
 
 /// The peers whose logs differ from this node's by more than the latest entries.
 #[derive(Default)]
-pub(in crate::http) struct Backlogs(Mutex<BTreeSet<NodeId>>);
+pub(in crate::http) struct AuditBacklogs(Mutex<BTreeSet<NodeId>>);
 
-impl Backlogs {
-    fn note_differences(&self, peer: NodeId, ranges: usize) {
+impl AuditBacklogs {
+    fn record_differences(&self, peer: NodeId, ranges: usize) {
         // One range differs whenever an entry is in transit.
         self.0.lock().unwrap_or_else(PoisonError::into_inner).extend((ranges > 1).then_some(peer));
     }
@@ -56,13 +57,13 @@ impl Responder {
         let (app, mut tasks, mut peers) = (self.app, JoinSet::new(), BTreeMap::<NodeId, AbortHandle>::new());
         tasks.spawn(delete_expired(app.clone()));
         loop {
-            let members = app.members.others();
+            let members = app.members.other_members();
             peers.extract_if(.., |peer, _| !members.contains(peer)).for_each(|(_, task)| task.abort());
             for peer in members {
-                peers.entry(peer).or_insert_with(|| tasks.spawn(keep_repairing(app.clone(), peer)));
+                peers.entry(peer).or_insert_with(|| tasks.spawn(run_repair_loop(app.clone(), peer)));
             }
             tasks.try_join_next();
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -70,35 +71,35 @@ impl Responder {
 async fn delete_expired(app: Arc<App>) {
     loop {
         sleep(EXPIRY_INTERVAL).await;
-        if let Err(problem) = expire(&app).await {
+        if let Err(problem) = run_expiry_pass(&app).await {
             tracing::warn!(problem, "cannot delete expired audit entries");
         }
     }
 }
 
-async fn expire(app: &App) -> Result<(), String> {
+async fn run_expiry_pass(app: &App) -> Result<(), String> {
     let Some(clock_ms) = app.with_audit_log(|log| log.expiry_clock_ms()).await? else { return Ok(()) };
-    let clock = advance_expiry_clock(Wall(clock_ms.max(0) as u64), app.handle.view().entries.mark(), app.now());
-    while app.handle.reasons().is_empty() {
+    let clock = advance_expiry_clock(Wall(clock_ms.max(0) as u64), app.handle.view().entries.purge_mark(), app.now());
+    while app.handle.not_ready_reasons().is_empty() {
         let before_ms = deletable_before(&app.handle.view(), clock).0 as i64;
         if app.with_audit_log(move |log| log.delete_before(before_ms)).await? == 0 {
             return app.with_audit_log(move |log| log.set_expiry_clock(clock.0 as i64)).await;
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
-async fn keep_repairing(app: Arc<App>, peer: NodeId) {
-    let mut repair = Repair::default();
+async fn run_repair_loop(app: Arc<App>, peer: NodeId) {
+    let mut repair = AuditRepair::default();
     loop {
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
         if !repair.is_due(&app.handle.view(), peer, app.clock.now().tick) {
             continue;
         }
         let row = repair.last_row.unwrap_or(i64::MAX);
         let attempt = async {
-            repair.note_added(app.with_audit_log(move |log| log.added_after(row)).await?);
+            repair.record_added(app.with_audit_log(move |log| log.added_after(row)).await?);
             send_missing(&app, peer, &mut repair.position).await
         };
         if let Err(problem) = attempt.await {
@@ -110,7 +111,7 @@ async fn keep_repairing(app: Arc<App>, peer: NodeId) {
 
 async fn send(app: &App, peer: NodeId, request: RepairRequest) -> Result<Vec<KeyRange>, String> {
     let question = serde_json::to_vec(&request).map_err(|problem| problem.to_string())?;
-    let answer = app.members.ask(peer, KIND, &question).await.map_err(|silence| silence.to_string())?;
+    let answer = app.members.send_query(peer, KIND, &question).await.map_err(|silence| silence.to_string())?;
     serde_json::from_slice(&answer).map_err(|problem| problem.to_string())
 }
 
@@ -122,7 +123,7 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
         let ranges = Vec::from_iter(keys.chunks(RANGE_KEYS).filter_map(next_range));
         if !ranges.is_empty() {
             let differing = send(app, peer, RepairRequest { ranges, entries: Vec::new() }).await?;
-            app.audit_backlogs.note_differences(peer, differing.len());
+            app.audit_backlogs.record_differences(peer, differing.len());
             for range in differing {
                 let sent = position.insert(range.after);
                 while *sent < range.last {
@@ -157,7 +158,7 @@ async fn send_entries(app: &App, peer: NodeId, after: AuditKey, last: AuditKey) 
 
 /// The progress of a handover, which can take several requests.
 #[derive(Clone, Copy, Default, PartialEq)]
-pub(in crate::http) struct Handover {
+pub(in crate::http) struct HandoverProgress {
     peer: Option<NodeId>,
     /// The time of the latest request. An abandoned handover starts again.
     continued: Tick,
@@ -174,27 +175,27 @@ impl App {
         let Ok(mut progress) = self.handover.try_lock() else { return "in_progress" };
         let (peer, now) = (self.choose_recipient().await, self.clock.now().tick);
         if peer != progress.peer || now.since(progress.continued) > 4 * HANDOVER_STEP {
-            *progress = Handover { peer, ..Handover::default() };
+            *progress = HandoverProgress { peer, ..HandoverProgress::default() };
         }
         progress.continued = now;
         let before = *progress;
-        let state = match timeout(HANDOVER_STEP, hand_over(self, actor, &mut progress)).await {
+        let state = match timeout(HANDOVER_STEP, continue_handover(self, actor, &mut progress)).await {
             Err(_) if *progress != before => return "in_progress",
             Ok(Ok(())) => "complete",
             // The peer has just responded, so the failure may be transient.
             Ok(Err(_)) if *progress != before => return "in_progress",
             Ok(Err(_)) | Err(_) => "failed",
         };
-        *progress = Handover::default();
+        *progress = HandoverProgress::default();
         state
     }
 
     async fn choose_recipient(&self) -> Option<NodeId> {
-        let (mut peers, stats) = (self.members.others(), self.handle.report().await.unwrap_or_default());
+        let (mut peers, stats) = (self.members.other_members(), self.handle.gossip_stats().await.unwrap_or_default());
         peers.retain(|peer| is_supported(&self.handle.view(), *peer));
         peers.sort_by_key(|peer| stats.peers.get(peer).map(|it| it.failures));
         // Together with a step, these timeouts stay below that of the CLI.
-        for (peer, limit) in peers.into_iter().zip([3 * POLL, POLL]) {
+        for (peer, limit) in peers.into_iter().zip([3 * POLL_INTERVAL, POLL_INTERVAL]) {
             if let Ok(Ok(_)) = timeout(limit, send(self, peer, RepairRequest::default())).await {
                 return Some(peer);
             }
@@ -203,7 +204,7 @@ impl App {
     }
 }
 
-async fn hand_over(app: &App, actor: &Actor, progress: &mut Handover) -> Result<(), String> {
+async fn continue_handover(app: &App, actor: &Actor, progress: &mut HandoverProgress) -> Result<(), String> {
     let peer = progress.peer.ok_or_else(String::new)?;
     if progress.row == 0 {
         app.record_eviction(actor).await?;
@@ -211,7 +212,7 @@ async fn hand_over(app: &App, actor: &Actor, progress: &mut Handover) -> Result<
     loop {
         if progress.position.is_none() {
             app.handle.flush_audit_log().await;
-            replicate_own(app, &mut progress.row).await?;
+            replicate_local_entries(app, &mut progress.row).await?;
             progress.position = Some(AuditKey::default());
         }
         send_missing(app, peer, &mut progress.position).await?;
@@ -221,17 +222,17 @@ async fn hand_over(app: &App, actor: &Actor, progress: &mut Handover) -> Result<
         // A second pass sends this entry, and those that were added meanwhile.
         let subject = app.handle.view().identity.name.to_string();
         let (actor, action) = (actor.to_string(), "hand_over_audit_log".into());
-        app.handle.note(&AuditEntry { actor, action, subject, ..AuditEntry::default() }, app.now());
+        app.handle.write_audit_entry(&AuditEntry { actor, action, subject, ..AuditEntry::default() }, app.now());
     }
 }
 
 /// Makes the node's own entries replicated, from the one after `row` to the one that is the last now.
-async fn replicate_own(app: &App, row: &mut i64) -> Result<(), String> {
+async fn replicate_local_entries(app: &App, row: &mut i64) -> Result<(), String> {
     let (last, _) = app.with_audit_log(|log| log.added_after(i64::MAX)).await?;
     while *row < last {
         let (after, view) = (*row, app.members.view());
         *row = app.with_audit_log(move |log| log.replicate_own(after, &view.identity)).await?.unwrap_or(last);
-        sleep(PAUSE).await;
+        sleep(TRANSACTION_PAUSE).await;
     }
     Ok(())
 }
@@ -242,9 +243,9 @@ mod tests {
 
     #[test]
     fn backlog_alarm_lasts_from_a_large_difference_to_the_end_of_the_repair() {
-        let (backlogs, peer) = (Backlogs::default(), NodeId([1; 16]));
+        let (backlogs, peer) = (AuditBacklogs::default(), NodeId([1; 16]));
         for (ranges, is_raised) in [(1, false), (2, true), (0, true)] {
-            backlogs.note_differences(peer, ranges);
+            backlogs.record_differences(peer, ranges);
             assert_eq!(backlogs.alarm(|_| true).is_some(), is_raised);
         }
         assert!(backlogs.alarm(|_| false).is_none());

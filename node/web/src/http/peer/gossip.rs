@@ -18,14 +18,14 @@ use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::request::Unavailable;
 use symbolon_core::state::{NodeRecord, View};
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE};
 use symbolon_server_base::runtime::handle::ReplyError;
 
-use super::uploads::busy;
+use super::uploads::busy_error;
 use crate::http::login::session;
 use crate::http::middleware::read;
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App, admin};
 
@@ -35,35 +35,36 @@ pub(in crate::http) const KEM_INFO_BURST: u64 = 20;
 const KEM_INFO_REFILL_MS: u64 = 100;
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/gossip/kem-info", get(kem_info)).route("/api/gossip/stats", get(stats))
+    Routes::new().route("/api/gossip/kem-info", get(kem_info)).route("/api/gossip/stats", get(serve_statistics))
 }
 
 /// The endpoints that take frames.
 pub(in crate::http) fn frame_routes() -> Routes {
-    Routes::new().route("/api/gossip/sync", post(sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
+    Routes::new().route("/api/gossip/sync", post(handle_sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
 }
 
-async fn sync(
+async fn handle_sync(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::is_type(request.headers(), FRAME_TYPE) {
+    if !read::has_content_type(request.headers(), FRAME_TYPE) {
         return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
     }
-    let mut received = app.uploads.receive(peer.ip(), request.into_body()).await?;
-    exchange(&app, std::mem::take(&mut received.frame)).await
+    let mut received = app.uploads.receive_frame(peer.ip(), request.into_body()).await?;
+    exchange_frame(&app, std::mem::take(&mut received.frame)).await
 }
 
 async fn wrapping_key(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
     let frame = headers.get(FRAME_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
     let frame = frame.ok_or(Reject::Malformed)?;
-    exchange(&app, frame).await
+    exchange_frame(&app, frame).await
 }
 
-async fn exchange(app: &App, frame: Vec<u8>) -> Result<Response, ApiError> {
-    let answer =
-        tokio::time::timeout(app.handle.frame_timeout(), app.handle.frame(frame)).await.map_err(|_| busy())?;
+async fn exchange_frame(app: &App, frame: Vec<u8>) -> Result<Response, ApiError> {
+    let answer = tokio::time::timeout(app.handle.frame_timeout(), app.handle.deliver_frame(frame))
+        .await
+        .map_err(|_| busy_error())?;
     match answer {
         Ok(frame) => {
             let mut response = frame.into_response();
@@ -71,15 +72,15 @@ async fn exchange(app: &App, frame: Vec<u8>) -> Result<Response, ApiError> {
             Ok(response)
         }
         Err(ReplyError::Rejected(reject)) => Err(reject.into()),
-        Err(ReplyError::Busy) => Err(busy()),
-        Err(ReplyError::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retry()),
+        Err(ReplyError::Busy) => Err(busy_error()),
+        Err(ReplyError::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retryable()),
     }
 }
 
 async fn kem_info(State(app): State<Arc<App>>, ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Response {
-    if !app.kem_info.allows(network(peer.ip()), KEM_INFO_REFILL_MS, app.clock.now().tick) {
+    if !app.kem_info.try_acquire(client_network(peer.ip()), KEM_INFO_REFILL_MS, app.clock.now().tick) {
         return ApiError::new(429, "too_many_requests", "too many requests from this IP address: try again later")
-            .retry()
+            .retryable()
             .into_response();
     }
     let view = app.handle.view();
@@ -106,7 +107,7 @@ pub(in crate::http) fn connection_info(record: &NodeRecord) -> Value {
 }
 
 /// Serves the gossip statistics. Counts are public; details require an administrator.
-async fn stats(
+async fn serve_statistics(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
@@ -114,10 +115,10 @@ async fn stats(
     let peer = peer.ip().to_string();
     let is_admin = admin::bootstrap_session(&app, &headers).is_some()
         || session::open(&app, &headers, peer).await.is_ok_and(|session| app.handle.view().is_admin(&session.user));
-    let stats = app.handle.report().await.ok_or(Unavailable::Busy)?;
+    let stats = app.handle.gossip_stats().await.ok_or(Unavailable::Busy)?;
     let view = app.handle.view();
     let details = is_admin.then(|| {
-        fields_of(json!({
+        to_fields(json!({
             // A string, because the incarnation may be too large for a JSON parser's numbers.
             "incarnation": view.identity.incarnation.0.to_string(),
             "active_signing_kid": view.signer.as_ref().map(|signer| &*signer.kid),
@@ -127,20 +128,20 @@ async fn stats(
     let body = Statistics {
         node_id: view.identity.node.to_string(),
         crdt_generation: stats.generation,
-        counts: app.counts.of(&view, app.clock.now().tick),
+        counts: app.counts.get_or_count(&view, app.clock.now().tick),
         peers: PeerCounts { configured: view.pinned.len(), discovered: view.nodes.len().saturating_sub(1) },
         kem_enrolled: view.nodes.contains_key(&view.identity.node),
         gossip_signing_enrolled: view.nodes.contains_key(&view.identity.node),
         digest: stats.digest.clone(),
-        unconfirmed: Some(view.unconfirmed().is_some()),
-        members: is_admin.then(|| members(&view)),
+        unconfirmed: Some(view.own_recovery_mark().is_some()),
+        members: is_admin.then(|| member_addresses(&view)),
         details: details.unwrap_or_default(),
     };
     Ok(to_json(body).into_response())
 }
 
 /// The other nodes that this one counts as members, whether or not they are pinned here.
-fn members(view: &View) -> Vec<MemberAddress> {
+fn member_addresses(view: &View) -> Vec<MemberAddress> {
     let others = view.nodes.values().filter(|record| record.node != view.identity.node);
     let members = others.filter(|record| admission::may_sign_tokens(view, record));
     members
@@ -179,7 +180,7 @@ fn gossip_counters(stats: &Stats) -> Value {
         "divergences": stats.divergences,
         "restored_changes": stats.restored_ops,
         "impersonations": stats.impersonations,
-        "rejects": rejects(&stats.rejects),
+        "rejects": rejection_counts_json(&stats.rejects),
         "unproven": stats.unproven,
         "peers": peers,
     })
@@ -198,7 +199,7 @@ pub(in crate::http) fn peer_status(peer: &PeerStats) -> PeerStatus {
         "frames_out": peer.frames_out,
         "skips": peer.skips,
         "failures": peer.failures,
-        "rejects": rejects(&peer.rejects),
+        "rejects": rejection_counts_json(&peer.rejects),
         "round_trip_ms": peer.round_trip.map(|trip| trip.as_secs_f64() * 1e3),
         "diverging_buckets": peer.diverging_buckets,
     });
@@ -206,11 +207,11 @@ pub(in crate::http) fn peer_status(peer: &PeerStats) -> PeerStatus {
         last_exchange: peer.last_exchange.map(|wall| wall.0 as f64 / 1e3),
         clock_offset_ms: peer.clock_offset_ms,
         lag_ops: peer.lag_ops,
-        counters: fields_of(counters),
+        counters: to_fields(counters),
     }
 }
 
-fn rejects(counts: &std::collections::BTreeMap<Reject, u64>) -> Value {
+fn rejection_counts_json(counts: &std::collections::BTreeMap<Reject, u64>) -> Value {
     counts
         .iter()
         .map(|(reject, count)| (reject.name().to_owned(), json!(count)))

@@ -13,7 +13,7 @@ use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcome_message};
 use symbolon_core::link::RequestTarget;
 use symbolon_core::request::{Actor, Question};
 use symbolon_server_base::acme::AcmeSection;
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::certificate::{
     CertificateOwner, IssuedCertificate, SignedCertificateRequest, request_signing_input,
 };
@@ -28,11 +28,11 @@ use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App, ops};
 
 /// The burst size and refill interval for join requests from one address.
-pub(in crate::http) const BURST: u64 = 50;
+pub(in crate::http) const JOIN_BURST: u64 = 50;
 pub(in crate::http) const REFILL_MS: u64 = 1000;
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/gossip/join", post(join))
+    Routes::new().route("/api/gossip/join", post(handle_join))
 }
 
 /// A new node, the public key of its invitation, and two signatures over the node: by that key, and by the node's own.
@@ -45,19 +45,19 @@ struct JoinRequest {
     by_newcomer: String,
 }
 
-async fn join(
+async fn handle_join(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     Json(joining): Json<JoinRequest>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    if !app.joining.allows(network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+    if !app.joining.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
             "too many requests from this IP address: try again later",
         )
-        .retry());
+        .retryable());
     }
     check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
     let (csr, node) = (joining.node.certificate.clone(), peer_info(joining.node)?);
@@ -70,12 +70,12 @@ async fn join(
     };
     let (newcomer, subject) = (question.node.node, question.subject());
     let actor = Actor::Anonymous(peer.ip().to_string());
-    let (answer, _) = app.ask(actor.clone(), question, None).await?;
+    let (answer, _) = app.execute(actor.clone(), question, None).await?;
     if let Err(refusal) = &answer {
         app.note_error(&actor, Join::NAME, subject.clone(), &refusal.message());
     }
     answer?;
-    let payload = welcome(&app, &info, csr.as_ref());
+    let payload = join_response(&app, &info, csr.as_ref());
     let signature = URL_SAFE_NO_PAD.encode(app.signer.sign(&welcome_message(newcomer, &payload)));
     Ok(axum::Json(json!({ "welcome": payload, "signature": signature })))
 }
@@ -101,7 +101,7 @@ pub(in crate::http) fn check_secret(
 pub(in crate::http) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
     let proof = secret::decode_header(headers, SECRET_HEADER);
     let target = RequestTarget { to: secret::recipient_id(app, path), path };
-    let is_proven = |links: &Links| matches!(links.admit(target, proof.as_deref()), Ok(Some(_)));
+    let is_proven = |links: &Links| matches!(links.verify_request(target, proof.as_deref()), Ok(Some(_)));
     app.links.as_ref().is_some_and(|links| is_proven(links))
 }
 
@@ -140,7 +140,7 @@ fn issue_certificate(app: &App, newcomer: &PeerInfo, csr: &SignedCertificateRequ
 
 /// Builds the response to a new node: the cluster, its members and an optional certificate. It is returned as a
 /// string because the signature covers its exact bytes.
-pub(in crate::http) fn welcome(app: &App, info: &PeerInfo, csr: Option<&SignedCertificateRequest>) -> String {
+pub(in crate::http) fn join_response(app: &App, info: &PeerInfo, csr: Option<&SignedCertificateRequest>) -> String {
     let newcomer = info.node;
     let view = app.handle.view();
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
@@ -152,7 +152,7 @@ pub(in crate::http) fn welcome(app: &App, info: &PeerInfo, csr: Option<&SignedCe
         "statements": view.roster.statements().map(|statement| encode(&statement.to_bytes())).collect::<Vec<_>>(),
         "peers": members.map(|record| gossip::connection_info(record)).collect::<Vec<_>>(),
         "certificate": csr.and_then(|csr| issue_certificate(app, info, csr)),
-        "acme": ops::acme(app).and_then(|acme| AcmeSection::to_inherit(&acme.settings)),
+        "acme": ops::acme_state(app).and_then(|acme| AcmeSection::to_inherit(&acme.settings)),
     })
     .to_string()
 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::admin::{HostFault, JoinByHost, join_message, welcome_message};
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use symbolon_server_base::ports::AcceptedTicket;
 
 use super::join;
@@ -25,7 +25,7 @@ use crate::http::{ApiError, App};
 const SCHEME: &str = "Negotiate";
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/gossip/register-kem", post(register))
+    Routes::new().route("/api/gossip/register-kem", post(register_node))
 }
 
 /// The new node's `kem-info`, and its signature over that.
@@ -36,7 +36,7 @@ struct Registration {
     by_newcomer: String,
 }
 
-async fn register(
+async fn register_node(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
@@ -48,17 +48,19 @@ async fn register(
              gossip.kerberos_realm";
         return Err(ApiError::new(404, "off", message));
     };
-    if !app.joining.allows(network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
+    if !app.joining.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
             "too many requests from this IP address: try again later",
         )
-        .retry());
+        .retryable());
     }
     // Kerberos clients usually send the first request without a ticket, and some without a body, so the challenge
     // precedes body errors.
-    let Some(ticket) = ticket(&headers) else { return Ok(challenge("a Kerberos ticket is required")) };
+    let Some(ticket) = negotiate_token(&headers) else {
+        return Ok(negotiate_challenge("a Kerberos ticket is required"));
+    };
     let Json(registration) = registration?;
     join::check_secret(&app, &registration.node, &headers, "/api/gossip/register-kem")?;
     let by_newcomer = join::decode_field("by_newcomer", &registration.by_newcomer)?;
@@ -67,8 +69,8 @@ async fn register(
     let AcceptedTicket { principal, answer, sign } = match kerberos.accept(ticket, join_message(&node)).await {
         Ok(accepted) => accepted,
         Err(problem) => {
-            app.note_refusal(&actor, JoinByHost::NAME, node.node.to_string(), &problem);
-            return Ok(challenge(
+            app.audit_refusal(&actor, JoinByHost::NAME, node.node.to_string(), &problem);
+            return Ok(negotiate_challenge(
                 "the Kerberos ticket is not valid for this request: see this node's audit log for the reason",
             ));
         }
@@ -76,25 +78,25 @@ async fn register(
     let (newcomer, info) = (node.node, node.clone());
     let question = JoinByHost { node, principal, by_newcomer };
     let subject = question.subject();
-    if let Err(fault) = app.ask(actor.clone(), question, None).await?.0 {
-        app.note_refusal(&actor, JoinByHost::NAME, subject, &fault.to_string());
+    if let Err(fault) = app.execute(actor.clone(), question, None).await?.0 {
+        app.audit_refusal(&actor, JoinByHost::NAME, subject, &fault.to_string());
         return Err(fault.into());
     }
-    let payload = join::welcome(&app, &info, csr.as_ref());
+    let payload = join::join_response(&app, &info, csr.as_ref());
     let signature = sign(&welcome_message(newcomer, &payload)).map_err(|problem| {
-        ApiError::new(503, "unavailable", format!("cannot sign the response with Kerberos: {problem}")).retry()
+        ApiError::new(503, "unavailable", format!("cannot sign the response with Kerberos: {problem}")).retryable()
     })?;
     let body = json!({ "welcome": payload, "signature": URL_SAFE_NO_PAD.encode(signature) });
     let header = HeaderValue::try_from(format!("{SCHEME} {}", STANDARD.encode(answer))).expect("base64 is text");
     Ok(([(WWW_AUTHENTICATE, header)], axum::Json(body)).into_response())
 }
 
-fn ticket(headers: &HeaderMap) -> Option<Vec<u8>> {
+fn negotiate_token(headers: &HeaderMap) -> Option<Vec<u8>> {
     let (scheme, encoded) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     STANDARD.decode(encoded.trim()).ok().filter(|ticket| scheme.eq_ignore_ascii_case(SCHEME) && !ticket.is_empty())
 }
 
-fn challenge(message: &str) -> Response {
+fn negotiate_challenge(message: &str) -> Response {
     let mut response = ApiError::new(401, "no_ticket", message).into_response();
     response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(SCHEME));
     response
@@ -104,7 +106,7 @@ impl From<HostFault> for ApiError {
     fn from(fault: HostFault) -> ApiError {
         match fault {
             HostFault::Forbidden(message) => ApiError::new(403, "not_admitted", message),
-            HostFault::Silent => ApiError::new(503, "directory_silent", fault.to_string()).retry(),
+            HostFault::Silent => ApiError::new(503, "directory_silent", fault.to_string()).retryable(),
             HostFault::Refused(refusal) => refusal.into(),
         }
     }

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::admin::Invite;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::callers::network;
+use symbolon_server_base::callers::client_network;
 use zeroize::Zeroizing;
 
 use super::join;
@@ -19,7 +19,7 @@ use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/gossip/pod", post(invite))
+    Routes::new().route("/api/gossip/pod", post(invite_pod))
 }
 
 #[derive(Deserialize)]
@@ -28,7 +28,7 @@ struct PodToken {
     token: Zeroizing<String>,
 }
 
-async fn invite(
+async fn invite_pod(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
@@ -41,13 +41,13 @@ async fn invite(
             "joining as a pod is disabled: set kubernetes.account to the pods' service account",
         ));
     };
-    if !app.joining.allows(network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
+    if !app.joining.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
             "too many requests from this IP address: try again later",
         )
-        .retry());
+        .retryable());
     }
     // The link secret is also required, so that an intercepted token is useless by itself.
     if !join::proves_secret(&app, &headers, "/api/gossip/pod") {
@@ -56,14 +56,14 @@ async fn invite(
     }
     let refuse = |problem: &str| {
         let actor = Actor::Anonymous(peer.ip().to_string());
-        app.note_refusal(&actor, Invite::NAME, "a pod".to_owned(), problem);
+        app.audit_refusal(&actor, Invite::NAME, "a pod".to_owned(), problem);
     };
     let pod = pods.whose(token).await.map_err(|problem| {
         refuse(&problem);
         ApiError::new(403, "not_admitted", "the pod's token was rejected: see this node's audit log for the reason")
     })?;
     let actor = Actor::Anonymous(format!("{}, pod {pod}", peer.ip()));
-    let invitation = app.ask(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;
+    let invitation = app.execute(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;
     Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::encode_invitation(&app, &invitation) })))
         .into_response())
 }

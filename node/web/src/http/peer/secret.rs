@@ -21,17 +21,17 @@ use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, SECRET_HEADER};
 use crate::http::{ApiError, App};
 
 /// The path at which new nodes with an invitation ask to join.
-const JOIN: &str = "/api/gossip/join";
+const JOIN_PATH: &str = "/api/gossip/join";
 /// Where new nodes with a Kerberos ticket ask to join. They know only the host name of this node, and the ticket is made for that.
-const REGISTER: &str = "/api/gossip/register-kem";
+const KERBEROS_JOIN_PATH: &str = "/api/gossip/register-kem";
 /// Where Kubernetes pods ask for an invitation. They know only the host name of this node, too.
-const POD: &str = "/api/gossip/pod";
+const POD_PATH: &str = "/api/gossip/pod";
 /// Where peers ask for the current wrapping key, with a frame in a header.
 const WRAPPING_KEY: &str = "/api/gossip/wrapping-key";
 
 /// Admits requests that prove the link secret, or all requests if none is required. The response proves the secret
 /// too.
-pub(in crate::http) async fn admit(
+pub(in crate::http) async fn require_link_secret(
     State(app): State<Arc<App>>,
     request: Request,
     next: Next,
@@ -40,7 +40,7 @@ pub(in crate::http) async fn admit(
     let proof = decode_header(request.headers(), SECRET_HEADER);
     let path = request.uri().path();
     let target = RequestTarget { to: recipient_id(&app, path), path };
-    let admitted = links.admit(target, proof.as_deref()).map_err(|status| {
+    let admitted = links.verify_request(target, proof.as_deref()).map_err(|status| {
         // For the peer, this refusal means the same as not being a member: it may not gossip with this node.
         ApiError::new(
             403,
@@ -69,8 +69,8 @@ pub(in crate::http) fn recipient_id(app: &App, path: &str) -> [u8; 16] {
     let view = app.handle.view();
     match view.roster.key() {
         // An invitation contains this fingerprint, but not the node's ID.
-        Some(key) if path == JOIN => fingerprint(key, &app.signer.public()),
-        _ if path == REGISTER || path == POD => UNKNOWN_RECIPIENT,
+        Some(key) if path == JOIN_PATH => fingerprint(key, &app.signer.public()),
+        _ if path == KERBEROS_JOIN_PATH || path == POD_PATH => UNKNOWN_RECIPIENT,
         _ => view.identity.node.0,
     }
 }

@@ -18,10 +18,10 @@ use crate::http::middleware::read::BodyError;
 
 /// The memory for all frames that are arriving or being answered.
 const MAX_BUFFERED_BYTES: usize = 64 << 20;
-/// An upload is aborted unless it completes or delivers this many bytes within every [`PERIOD`].
+/// An upload is aborted unless it completes or delivers this many bytes within every [`PROGRESS_PERIOD`].
 const MIN_BYTES_PER_PERIOD: usize = 128 << 10;
 /// See [`MIN_BYTES_PER_PERIOD`].
-const PERIOD: Duration = Duration::from_secs(3);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(3);
 
 /// Tracks the memory of all uploads.
 ///
@@ -30,7 +30,7 @@ const PERIOD: Duration = Duration::from_secs(3);
 /// memory, but only while no other needs it. Peers that share an attacker's address still get through, because their
 /// uploads are brief and the stalled ones are older.
 #[derive(Default)]
-pub(in crate::http) struct Uploads(Mutex<OpenUploads>);
+pub(in crate::http) struct UploadTracker(Mutex<OpenUploads>);
 
 #[derive(Default)]
 struct OpenUploads {
@@ -54,25 +54,25 @@ pub(in crate::http) struct ReceivedFrame<'a> {
 }
 
 struct UploadGuard<'a> {
-    uploads: &'a Uploads,
+    uploads: &'a UploadTracker,
     number: u64,
 }
 
-impl Uploads {
+impl UploadTracker {
     /// Reads a frame from a request of this address.
-    pub(in crate::http) async fn receive(
+    pub(in crate::http) async fn receive_frame(
         &self,
         address: IpAddr,
         mut body: Body,
     ) -> Result<ReceivedFrame<'_>, ApiError> {
         let abort = Arc::new(Notify::new());
-        let guard = self.begin(address, abort.clone());
+        let guard = self.begin_upload(address, abort.clone());
         let mut frame = Vec::new();
-        let (mut deadline, mut min_len) = (Instant::now() + PERIOD, MIN_BYTES_PER_PERIOD);
+        let (mut deadline, mut min_len) = (Instant::now() + PROGRESS_PERIOD, MIN_BYTES_PER_PERIOD);
         loop {
             let part = tokio::select! {
                 biased;
-                () = abort.notified() => return Err(busy()),
+                () = abort.notified() => return Err(busy_error()),
                 part = tokio::time::timeout_at(deadline, body.frame()) => part.map_err(|_| BodyError::TooSlow)?,
             };
             let Some(part) = part else { break };
@@ -82,20 +82,20 @@ impl Uploads {
             if frame.len() + bytes.len() > MAX_FRAME_BYTES {
                 return Err(Reject::Oversized.into());
             }
-            if !self.with(|open| open.charge(guard.number, bytes.len())) {
-                return Err(busy());
+            if !self.with_lock(|open| open.reserve_bytes(guard.number, bytes.len())) {
+                return Err(busy_error());
             }
             frame.extend_from_slice(&bytes);
             if frame.len() >= min_len {
-                (deadline, min_len) = (Instant::now() + PERIOD, frame.len() + MIN_BYTES_PER_PERIOD);
+                (deadline, min_len) = (Instant::now() + PROGRESS_PERIOD, frame.len() + MIN_BYTES_PER_PERIOD);
             }
         }
-        self.with(|open| open.uploads.get_mut(&guard.number).map(|upload| upload.abort = None));
+        self.with_lock(|open| open.uploads.get_mut(&guard.number).map(|upload| upload.abort = None));
         Ok(ReceivedFrame { frame, _guard: guard })
     }
 
-    fn begin(&self, address: IpAddr, abort: Arc<Notify>) -> UploadGuard<'_> {
-        let number = self.with(|open| {
+    fn begin_upload(&self, address: IpAddr, abort: Arc<Notify>) -> UploadGuard<'_> {
+        let number = self.with_lock(|open| {
             open.last += 1;
             open.uploads.insert(open.last, Upload { address, bytes: 0, abort: Some(abort) });
             open.last
@@ -103,19 +103,19 @@ impl Uploads {
         UploadGuard { uploads: self, number }
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut OpenUploads) -> T) -> T {
+    fn with_lock<T>(&self, act: impl FnOnce(&mut OpenUploads) -> T) -> T {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 impl OpenUploads {
     /// Charges an upload for more bytes. Returns false if it was ended, or if there is no memory for it.
-    fn charge(&mut self, number: u64, bytes: usize) -> bool {
+    fn reserve_bytes(&mut self, number: u64, bytes: usize) -> bool {
         while self.bytes + bytes > MAX_BUFFERED_BYTES {
             let Some(first) = self.eviction_candidate().filter(|first| *first != number) else {
                 return false;
             };
-            if let Some(abort) = self.release(first) {
+            if let Some(abort) = self.release_upload(first) {
                 abort.notify_one();
             }
         }
@@ -141,7 +141,7 @@ impl OpenUploads {
         unfinished.max_by_key(|(bytes, _)| *bytes).map(|(_, first)| first)
     }
 
-    fn release(&mut self, number: u64) -> Option<Arc<Notify>> {
+    fn release_upload(&mut self, number: u64) -> Option<Arc<Notify>> {
         let upload = self.uploads.remove(&number)?;
         self.bytes -= upload.bytes;
         upload.abort
@@ -150,11 +150,11 @@ impl OpenUploads {
 
 impl Drop for UploadGuard<'_> {
     fn drop(&mut self) {
-        self.uploads.with(|open| open.release(self.number));
+        self.uploads.with_lock(|open| open.release_upload(self.number));
     }
 }
 
 /// The error for a frame that the node has no capacity to handle.
-pub(in crate::http) fn busy() -> ApiError {
-    ApiError::new(429, "busy", "too many frames are pending: try again later").retry()
+pub(in crate::http) fn busy_error() -> ApiError {
+    ApiError::new(429, "busy", "too many frames are pending: try again later").retryable()
 }

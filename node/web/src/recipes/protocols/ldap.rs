@@ -1,9 +1,9 @@
-//! The profile and the settings of LDAP apps.
+//! Builds the client profile of an LDAP app, and the connection settings to enter in that app.
 
 use serde_json::{Map, Value};
 use symbolon_core::apps::ldap::{AppNames, TreePosition};
 
-use super::{Connection, Format, NewApp, ProtocolSetup};
+use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat};
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::{QuoteContext, Syntax};
 
@@ -14,12 +14,12 @@ const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The stand-in for the URLs while no node serves LDAP.
 const NO_URL: &str = "ldaps://NODE:6636";
 const NO_LISTENER: &str = "No node serves LDAP yet. Set ldap.listen on each node and restart it.";
-const USERS: &str = "(objectClass=inetOrgPerson)";
-const GROUPS: &str = "(objectClass=groupOfNames)";
+const USER_FILTER: &str = "(objectClass=inetOrgPerson)";
+const GROUP_FILTER: &str = "(objectClass=groupOfNames)";
 
-pub(super) struct Setup;
+pub(super) struct LdapSetup;
 
-impl ProtocolSetup for Setup {
+impl ProtocolSetup for LdapSetup {
     fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
         match app.addresses.is_empty() {
             true => Ok(app.fields),
@@ -27,42 +27,42 @@ impl ProtocolSetup for Setup {
         }
     }
 
-    fn formats(&self) -> &'static [Format] {
+    fn formats(&self) -> &'static [SettingsFormat] {
         &[
-            Format { name: "generic", title: "Generic" },
-            Format { name: "dovecot", title: "Dovecot 2.3" },
-            Format { name: "dovecot-2.4", title: "Dovecot 2.4" },
-            Format { name: "gitea", title: "Gitea" },
-            Format { name: "ldapsearch", title: "ldapsearch" },
+            SettingsFormat { name: "generic", title: "Generic" },
+            SettingsFormat { name: "dovecot", title: "Dovecot 2.3" },
+            SettingsFormat { name: "dovecot-2.4", title: "Dovecot 2.4" },
+            SettingsFormat { name: "gitea", title: "Gitea" },
+            SettingsFormat { name: "ldapsearch", title: "ldapsearch" },
         ]
     }
 
-    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
-        let server = Server::of(connection);
+    fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+        let server = LdapParameters::from_connection(connection);
         let mut settings = match format {
-            "dovecot" => server.dovecot(),
-            "dovecot-2.4" => vec![server.dovecot_2_4()],
-            "gitea" => vec![server.gitea()],
-            "ldapsearch" => vec![server.ldapsearch()],
-            _ => vec![server.generic()],
+            "dovecot" => server.dovecot_2_3_settings(),
+            "dovecot-2.4" => vec![server.dovecot_2_4_settings()],
+            "gitea" => vec![server.gitea_settings()],
+            "ldapsearch" => vec![server.ldapsearch_command()],
+            _ => vec![server.generic_settings()],
         };
         // Gitea trusts only the system's CAs.
         let ca_file = if format == "gitea" { "/etc/ssl/certs/symbolon-ca.pem" } else { CA_FILE };
-        settings.extend(connection.ca.map(|pem| file(ca_file, Syntax::Text, pem.to_owned())));
+        settings.extend(connection.ca.map(|pem| file_setting(ca_file, Syntax::Text, pem.to_owned())));
         // The certificate depends on the node's name and on whether the client sends it, so the app must trust both CAs.
         if connection.ca.is_some() && connection.facts.contains_key("acme") && format != "gitea" {
-            settings.push(file("Shell", Syntax::Sh, format!("cat {SYSTEM_CA_FILE} >> {CA_FILE}\n")));
+            settings.push(file_setting("Shell", Syntax::Sh, format!("cat {SYSTEM_CA_FILE} >> {CA_FILE}\n")));
         }
         Ok(settings)
     }
 
-    fn prerequisite(&self, connection: &Connection<'_>) -> Option<&'static str> {
-        urls(connection).is_empty().then_some(NO_LISTENER)
+    fn prerequisite(&self, connection: &ConnectedApp<'_>) -> Option<&'static str> {
+        server_urls(connection).is_empty().then_some(NO_LISTENER)
     }
 
-    fn notes(&self, connection: &Connection<'_>, format: &str) -> Vec<String> {
+    fn notes(&self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
         let notes = [
-            (urls(connection).is_empty(), NO_LISTENER),
+            (server_urls(connection).is_empty(), NO_LISTENER),
             (format == "dovecot", "These files are for Dovecot 2.3. For later versions, use the format dovecot-2.4."),
             (true, "Users with a second factor must create an app password on their account page."),
             (
@@ -74,15 +74,15 @@ impl ProtocolSetup for Setup {
     }
 }
 
-fn urls<'a>(connection: &Connection<'a>) -> Vec<&'a str> {
+fn server_urls<'a>(connection: &ConnectedApp<'a>) -> Vec<&'a str> {
     connection.facts.get("urls").map(|urls| urls.split_whitespace().collect()).unwrap_or_default()
 }
 
-fn file(place: &str, syntax: Syntax, text: String) -> FilledSetting {
+fn file_setting(place: &str, syntax: Syntax, text: String) -> FilledSetting {
     FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
 }
 
-fn shell(word: &str) -> String {
+fn shell_quote(word: &str) -> String {
     Syntax::Sh.quote(word, QuoteContext::Nothing)
 }
 
@@ -91,7 +91,7 @@ fn dovecot_string(text: &str) -> String {
 }
 
 /// What every format needs.
-struct Server<'a> {
+struct LdapParameters<'a> {
     /// At least one URL. All have the same scheme, because apps have one TLS setting for all servers.
     urls: Vec<&'a str>,
     uses_starttls: bool,
@@ -100,21 +100,21 @@ struct Server<'a> {
     ca_file: &'static str,
 }
 
-impl<'a> Server<'a> {
-    fn of(connection: &Connection<'a>) -> Server<'a> {
+impl<'a> LdapParameters<'a> {
+    fn from_connection(connection: &ConnectedApp<'a>) -> LdapParameters<'a> {
         let (implicit, starttls): (Vec<_>, Vec<_>) =
-            urls(connection).into_iter().partition(|url| url.starts_with("ldaps:"));
+            server_urls(connection).into_iter().partition(|url| url.starts_with("ldaps:"));
         let uses_starttls = implicit.is_empty() && !starttls.is_empty();
-        Server {
+        LdapParameters {
             urls: [implicit, starttls].into_iter().find(|urls| !urls.is_empty()).unwrap_or_else(|| vec![NO_URL]),
             uses_starttls,
-            names: AppNames::of(connection.id),
+            names: AppNames::for_app(connection.id),
             secret: connection.secret,
             ca_file: if connection.ca.is_some() { CA_FILE } else { SYSTEM_CA_FILE },
         }
     }
 
-    fn generic(&self) -> FilledSetting {
+    fn generic_settings(&self) -> FilledSetting {
         let dn = |place| self.names.dn(&place);
         let fields = [
             ("Server URLs", self.urls.join(" ")),
@@ -123,37 +123,37 @@ impl<'a> Server<'a> {
             ("Bind password", self.secret.to_owned()),
             ("Base DN", dn(TreePosition::Base)),
             ("User base DN", dn(TreePosition::People)),
-            ("User filter", USERS.to_owned()),
+            ("User filter", USER_FILTER.to_owned()),
             ("Username attribute", "uid".to_owned()),
             ("Display name attribute", "cn".to_owned()),
             ("Email attribute", "mail".to_owned()),
             ("Unique ID attribute", "entryUUID".to_owned()),
             ("Membership attribute", "memberOf".to_owned()),
             ("Group base DN", dn(TreePosition::Groups)),
-            ("Group filter", GROUPS.to_owned()),
+            ("Group filter", GROUP_FILTER.to_owned()),
             ("Group member attribute", "member".to_owned()),
         ];
         let fields = fields.into_iter().map(|(label, value)| (label.to_owned(), value)).collect();
-        FilledSetting { fields, ..file("Settings to enter in the app", Syntax::Text, String::new()) }
+        FilledSetting { fields, ..file_setting("Settings to enter in the app", Syntax::Text, String::new()) }
     }
 
-    fn ldapsearch(&self) -> FilledSetting {
+    fn ldapsearch_command(&self) -> FilledSetting {
         let text = format!(
-            "LDAPTLS_CACERT={} ldapsearch -x{} -H {} \\\n  -D {} -w {} \\\n  -b {} '{USERS}' uid cn mail memberOf\n",
+            "LDAPTLS_CACERT={} ldapsearch -x{} -H {} \\\n  -D {} -w {} \\\n  -b {} '{USER_FILTER}' uid cn mail memberOf\n",
             self.ca_file,
             if self.uses_starttls { " -ZZ" } else { "" },
-            shell(&self.urls.join(" ")),
+            shell_quote(&self.urls.join(" ")),
             self.names.dn(&TreePosition::Service),
-            shell(self.secret),
+            shell_quote(self.secret),
             self.names.dn(&TreePosition::People),
         );
-        file("Shell", Syntax::Sh, text)
+        file_setting("Shell", Syntax::Sh, text)
     }
 
     /// The syntax of Dovecot 2.3. Mailboxes are named after `entryUUID`, so that a later user with the same name gets a new one.
-    fn dovecot(&self) -> Vec<FilledSetting> {
+    fn dovecot_2_3_settings(&self) -> Vec<FilledSetting> {
         const LDAP_FILE: &str = "/etc/dovecot/dovecot-ldap.conf.ext";
-        let filter = format!("(&{USERS}(|(uid=%u)(mail=%u)))");
+        let filter = format!("(&{USER_FILTER}(|(uid=%u)(mail=%u)))");
         let lines = [
             ("uris", self.urls.join(" ")),
             ("tls", if self.uses_starttls { "yes" } else { "no" }.to_owned()),
@@ -167,7 +167,7 @@ impl<'a> Server<'a> {
             ("pass_attrs", "=user=%{ldap:uid}".to_owned()),
             ("user_filter", filter),
             ("user_attrs", "=user=%{ldap:uid}, =home=/var/vmail/%{ldap:entryUUID}".to_owned()),
-            ("iterate_filter", USERS.to_owned()),
+            ("iterate_filter", USER_FILTER.to_owned()),
             ("iterate_attrs", "=user=%{ldap:uid}".to_owned()),
         ];
         let databases = format!(
@@ -176,13 +176,13 @@ impl<'a> Server<'a> {
         );
         let ldap = lines.map(|(name, value)| format!("{name} = {value}\n")).concat();
         vec![
-            file(LDAP_FILE, Syntax::Text, ldap),
-            file("/etc/dovecot/conf.d/auth-ldap.conf.ext", Syntax::Text, databases),
+            file_setting(LDAP_FILE, Syntax::Text, ldap),
+            file_setting("/etc/dovecot/conf.d/auth-ldap.conf.ext", Syntax::Text, databases),
         ]
     }
 
     /// The same lookups and home directories in the syntax of Dovecot 2.4.
-    fn dovecot_2_4(&self) -> FilledSetting {
+    fn dovecot_2_4_settings(&self) -> FilledSetting {
         let shared = [
             ("ldap_uris", self.urls.join(" ")),
             ("ldap_starttls", if self.uses_starttls { "yes" } else { "no" }.to_owned()),
@@ -191,7 +191,7 @@ impl<'a> Server<'a> {
             ("ldap_auth_dn", self.names.dn(&TreePosition::Service)),
             ("ldap_auth_dn_password", dovecot_string(&self.secret.replace("%{", "%%{"))),
             ("ldap_base", self.names.dn(&TreePosition::People)),
-            ("filter", format!("(&{USERS}(|(uid=%{{user}})(mail=%{{user}})))")),
+            ("filter", format!("(&{USER_FILTER}(|(uid=%{{user}})(mail=%{{user}})))")),
         ];
         let shared = shared.map(|(name, value)| format!("  {name} = {value}\n")).concat();
         let ca_file = self.ca_file;
@@ -213,17 +213,17 @@ userdb ldap {{
     uid = vmail
     gid = vmail
   }}
-  iterate_filter = {USERS}
+  iterate_filter = {USER_FILTER}
   iterate_fields {{
     user = %{{ldap:uid}}
   }}
 }}
 "
         );
-        file("/etc/dovecot/conf.d/auth-ldap.conf.ext", Syntax::Text, text)
+        file_setting("/etc/dovecot/conf.d/auth-ldap.conf.ext", Syntax::Text, text)
     }
 
-    fn gitea(&self) -> FilledSetting {
+    fn gitea_settings(&self) -> FilledSetting {
         let url = url::Url::parse(self.urls[0]).ok();
         let host = url.as_ref().and_then(url::Url::host_str).unwrap_or_default().trim_matches(['[', ']']);
         let port = url.as_ref().and_then(url::Url::port).unwrap_or(if self.uses_starttls { 389 } else { 636 });
@@ -235,7 +235,7 @@ userdb ldap {{
             ("bind-dn", self.names.dn(&TreePosition::Service)),
             ("bind-password", self.secret.to_owned()),
             ("user-search-base", self.names.dn(&TreePosition::People)),
-            ("user-filter", format!("(&{USERS}(|(uid=%[1]s)(mail=%[1]s)))")),
+            ("user-filter", format!("(&{USER_FILTER}(|(uid=%[1]s)(mail=%[1]s)))")),
             ("username-attribute", "uid".to_owned()),
             ("firstname-attribute", "cn".to_owned()),
             ("email-attribute", "mail".to_owned()),
@@ -244,7 +244,11 @@ userdb ldap {{
             ("group-user-attribute", "dn".to_owned()),
             ("page-size", "500".to_owned()),
         ];
-        let options = options.map(|(name, value)| format!(" \\\n  --{name}={}", shell(&value))).concat();
-        file("Shell", Syntax::Sh, format!("gitea admin auth add-ldap --synchronize-users --enable-groups{options}\n"))
+        let options = options.map(|(name, value)| format!(" \\\n  --{name}={}", shell_quote(&value))).concat();
+        file_setting(
+            "Shell",
+            Syntax::Sh,
+            format!("gitea admin auth add-ldap --synchronize-users --enable-groups{options}\n"),
+        )
     }
 }

@@ -1,18 +1,18 @@
-//! The profile and the settings of MCP apps.
+//! Builds the client profile of a Model Context Protocol (MCP) app, and the settings to enter in that app.
 
 use serde_json::{Map, Value, json};
 use symbolon_core::uri;
 
-use super::{Connection, Format, NewApp, ProtocolSetup};
+use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat};
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::Syntax;
 
 /// The fact that lists the other apps with the same URL, which concurrent changes can create.
-const DUPLICATES: &str = "mcp_duplicates";
+const DUPLICATES_KEY: &str = "mcp_duplicates";
 
-pub(super) struct Setup;
+pub(super) struct McpSetup;
 
-impl ProtocolSetup for Setup {
+impl ProtocolSetup for McpSetup {
     fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
         let mut profile = app.fields;
         let has_field =
@@ -25,12 +25,15 @@ impl ProtocolSetup for Setup {
         Ok(profile)
     }
 
-    fn formats(&self) -> &'static [Format] {
-        &[Format { name: "generic", title: "Generic" }, Format { name: "env", title: "Environment variables" }]
+    fn formats(&self) -> &'static [SettingsFormat] {
+        &[
+            SettingsFormat { name: "generic", title: "Generic" },
+            SettingsFormat { name: "env", title: "Environment variables" },
+        ]
     }
 
-    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
-        let Connection { id, client, secret, issuer, .. } = *connection;
+    fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+        let ConnectedApp { id, client, secret, issuer, .. } = *connection;
         let resource = client.mcp_resource.as_deref().unwrap_or_default();
         let scopes = Vec::from_iter(client.scopes.iter().map(String::as_str));
         // Clients compare the issuer character by character, including a trailing slash.
@@ -68,8 +71,8 @@ impl ProtocolSetup for Setup {
         Ok(vec![server, setting(&metadata_url(resource), Syntax::Json, format!("{metadata:#}\n"))])
     }
 
-    fn notes(&self, connection: &Connection<'_>, _format: &str) -> Vec<String> {
-        let duplicates = connection.facts.get(DUPLICATES).map(|apps| {
+    fn notes(&self, connection: &ConnectedApp<'_>, _format: &str) -> Vec<String> {
+        let duplicates = connection.facts.get(DUPLICATES_KEY).map(|apps| {
             format!("These apps have the same URL, and users must pass the access rules of all of them: {apps}. Delete the extra apps.")
         });
         let usual = [

@@ -13,10 +13,11 @@ use symbolon_api::clients::AppConnection;
 use symbolon_core::state::{AppProtocol, Client};
 
 pub use self::request::{
-    AppRequest, METADATA_FIELD, add_metadata, address, all_recipes, find_recipe, merge_metadata, selected_by,
+    AppRequest, METADATA_FIELD, add_metadata, all_recipes, find_recipe, merge_metadata, normalize_address,
+    protocol_from_fields,
 };
 pub use self::saml_recipes::saml_recipes;
-use super::{FilledSetting, Values};
+use super::{FilledSetting, RecipeValues};
 
 /// The setup of one protocol. Each error is a message for the administrator.
 pub trait ProtocolSetup: Sync {
@@ -49,7 +50,7 @@ pub trait ProtocolSetup: Sync {
 
     /// The formats of the settings, for `--as` and the console's selector. There is at least one. The first is the
     /// default, unless the app's recipe has a format of the same name.
-    fn formats(&self) -> &'static [Format];
+    fn formats(&self) -> &'static [SettingsFormat];
 
     /// The settings to enter in the app or its proxy, in a format from [`ProtocolSetup::formats`]. Put long or
     /// multi-line values, such as a certificate, in the `text` of a setting of their own. The console translates each
@@ -57,17 +58,17 @@ pub trait ProtocolSetup: Sync {
     ///
     /// # Errors
     /// The settings cannot be written in this format.
-    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String>;
+    fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String>;
 
     /// What the operator must do before the settings can work. It is also one of the [`ProtocolSetup::notes`], but
     /// belongs above the settings.
-    fn prerequisite(&self, _connection: &Connection<'_>) -> Option<&'static str> {
+    fn prerequisite(&self, _connection: &ConnectedApp<'_>) -> Option<&'static str> {
         None
     }
 
     /// Sentences that are shown after the settings, such as limitations and next steps. The console translates those
     /// that have an entry in the message catalog.
-    fn notes(&self, _connection: &Connection<'_>, _format: &str) -> Vec<String> {
+    fn notes(&self, _connection: &ConnectedApp<'_>, _format: &str) -> Vec<String> {
         Vec::new()
     }
 }
@@ -85,7 +86,7 @@ pub struct ProtocolRecipe {
 
 /// A format of an app's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Format {
+pub struct SettingsFormat {
     /// The value of `--as`, such as `haproxy`.
     pub name: &'static str,
     /// The label in the console, such as `HAProxy`.
@@ -107,7 +108,7 @@ pub struct NewApp<'a> {
 }
 
 /// A registered app and the cluster that serves it.
-pub struct Connection<'a> {
+pub struct ConnectedApp<'a> {
     /// The app's ID.
     pub id: &'a str,
     /// The app, as the core stored it.
@@ -124,19 +125,19 @@ pub struct Connection<'a> {
     /// The CA certificate in PEM format, if the nodes' certificates come from a private CA.
     pub ca: Option<&'a str>,
     /// The values that only a node knows, from the protocol's `facts` function in `http::apps`.
-    pub facts: &'a Values,
+    pub facts: &'a RecipeValues,
 }
 
-impl<'a> Connection<'a> {
+impl<'a> ConnectedApp<'a> {
     /// The connection of a registered app to a cluster.
     pub fn new(
         (id, client): (&'a str, &'a Client),
         cluster: &'a AppConnection,
         secret: Option<&'a str>,
-    ) -> Connection<'a> {
+    ) -> ConnectedApp<'a> {
         let AppConnection { issuer, nodes, ca, facts } = cluster;
         let (recipe, secret) = (request::recipe_of(client), secret.unwrap_or_default());
-        Connection { id, client, recipe, secret, issuer, nodes, ca: ca.as_deref(), facts }
+        ConnectedApp { id, client, recipe, secret, issuer, nodes, ca: ca.as_deref(), facts }
     }
 
     /// The format that is named like the app's recipe or ID, or else the first.
@@ -159,12 +160,19 @@ pub fn format_named(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static st
 }
 
 /// The setup of a protocol; `None` for OpenID Connect, which has [`Recipe`](super::Recipe) files.
-pub fn setup(protocol: AppProtocol) -> Option<&'static dyn ProtocolSetup> {
+pub fn setup_for(protocol: AppProtocol) -> Option<&'static dyn ProtocolSetup> {
     match protocol {
         AppProtocol::OpenId => None,
-        AppProtocol::ForwardAuth => Some(&forward_auth::Setup),
-        AppProtocol::Ldap => Some(&ldap::Setup),
-        AppProtocol::Saml => Some(&saml::Setup),
-        AppProtocol::Mcp => Some(&mcp::Setup),
+        AppProtocol::ForwardAuth => Some(&forward_auth::ForwardAuthSetup),
+        AppProtocol::Ldap => Some(&ldap::LdapSetup),
+        AppProtocol::Saml => Some(&saml::SamlSetup),
+        AppProtocol::Mcp => Some(&mcp::McpSetup),
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    ConnectedApp as Connection, SettingsFormat as Format, normalize_address as address,
+    protocol_from_fields as selected_by, setup_for as setup,
+};

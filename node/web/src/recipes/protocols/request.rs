@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
-use super::{NewApp, ProtocolRecipe, ProtocolSetup, setup};
-use crate::recipes::connect::origin;
+use super::{NewApp, ProtocolRecipe, ProtocolSetup, setup_for};
+use crate::recipes::connect::normalize_origin;
 use crate::saml::REQUESTED_FIELDS;
 
 /// The input that holds a SAML service provider's metadata. It is converted to fields, and is not stored.
@@ -30,7 +30,7 @@ impl AppRequest<'_> {
     /// The protocol rejects the input, or a required field is missing.
     pub fn profile(self) -> Result<Map<String, Value>, String> {
         let AppRequest { protocol, title, mut app } = self;
-        let (Some(setup), Some(selector)) = (setup(protocol), protocol.selector()) else { return Ok(app.fields) };
+        let (Some(setup), Some(selector)) = (setup_for(protocol), protocol.selector()) else { return Ok(app.fields) };
         if matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) {
             app.fields.entry(selector).or_insert(true.into());
         }
@@ -46,7 +46,7 @@ impl AppRequest<'_> {
 }
 
 /// The protocol that typed fields select; `None` for OpenID Connect.
-pub fn selected_by(fields: &Map<String, Value>) -> Option<AppProtocol> {
+pub fn protocol_from_fields(fields: &Map<String, Value>) -> Option<AppProtocol> {
     let is_set = |name: &str| fields.get(name).is_some_and(|value| !value.is_null() && *value != false);
     let selected = AppProtocol::ALL.into_iter().find(|protocol| protocol.selector().is_some_and(is_set));
     selected.or_else(|| (is_set(METADATA_FIELD) || is_set("saml_acs_urls")).then_some(AppProtocol::Saml))
@@ -55,7 +55,7 @@ pub fn selected_by(fields: &Map<String, Value>) -> Option<AppProtocol> {
 /// The recipes of all protocols other than OpenID Connect.
 pub fn all_recipes() -> impl Iterator<Item = (AppProtocol, ProtocolRecipe)> {
     AppProtocol::ALL.into_iter().flat_map(|protocol| {
-        let recipes = setup(protocol).map(ProtocolSetup::recipes).unwrap_or_default();
+        let recipes = setup_for(protocol).map(ProtocolSetup::recipes).unwrap_or_default();
         recipes.into_iter().map(move |recipe| (protocol, recipe))
     })
 }
@@ -76,7 +76,7 @@ pub fn recipe_of(client: &Client) -> Option<&'static str> {
 /// # Errors
 /// The document is invalid.
 pub fn add_metadata(fields: &mut Map<String, Value>, document: &str) -> Result<(), String> {
-    let mut imported = super::saml::Setup.import_metadata(document)?;
+    let mut imported = super::saml::SamlSetup.import_metadata(document)?;
     // The indexes belong to the document's own URLs.
     if fields.contains_key("saml_acs_urls") {
         imported.remove("saml_acs_indexes");
@@ -108,14 +108,14 @@ pub fn merge_metadata(fields: &mut Map<String, Value>, document: &str, stored: &
 ///
 /// # Errors
 /// A message that describes a valid URL.
-pub fn address(typed: &str) -> Result<String, String> {
+pub fn normalize_address(typed: &str) -> Result<String, String> {
     if !uri::without_scheme(typed.trim()).starts_with("*.") {
-        return origin(typed);
+        return normalize_origin(typed);
     }
-    match origin(&typed.replacen("*.", "x.", 1)) {
+    match normalize_origin(&typed.replacen("*.", "x.", 1)) {
         Ok(address) => Ok(address.replacen("://x.", "://*.", 1)),
         // The error must quote what was typed.
-        Err(_) => origin(typed),
+        Err(_) => normalize_origin(typed),
     }
 }
 
@@ -134,7 +134,7 @@ mod tests {
             ("ftp://*.example", None),
             ("*", None),
         ] {
-            assert_eq!(address(typed).ok().as_deref(), expected, "{typed}");
+            assert_eq!(normalize_address(typed).ok().as_deref(), expected, "{typed}");
         }
     }
 }

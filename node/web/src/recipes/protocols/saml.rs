@@ -1,26 +1,26 @@
-//! The profile and the settings of SAML apps.
+//! Builds the client profile of a SAML app, and the identity provider settings to enter in that app.
 
 use serde_json::{Map, Value, json};
 use symbolon_core::apps::saml::{Endpoints, NameIdSource, attribute_mapping, attribute_warnings};
 use symbolon_core::uri;
 
-use super::saml_recipes::{self, HOME};
-use super::{Connection, Format, NewApp, ProtocolRecipe, ProtocolSetup};
+use super::saml_recipes::{self, APP_URL_PARAMETER};
+use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RenderContext};
 use crate::saml::parse_metadata;
 
-const MELLON: &str = include_str!("../../../templates/saml/mellon.conf");
+const MELLON_TEMPLATE: &str = include_str!("../../../templates/saml/mellon.conf");
 const MELLON_KEY: &str = include_str!("../../../templates/saml/mellon-key.txt");
 const PYSAML2: &str = include_str!("../../../templates/saml/pysaml2.txt");
 /// The end of the assertion consumer service URL of `mod_auth_mellon`.
 const MELLON_ACS: &str = "/postResponse";
 
-pub(super) struct Setup;
+pub(super) struct SamlSetup;
 
 /// Everything that the settings contain.
-struct Parties<'a> {
-    connection: &'a Connection<'a>,
+struct SamlParameters<'a> {
+    connection: &'a ConnectedApp<'a>,
     endpoints: Endpoints,
     entity_id: &'a str,
     acs_url: &'a str,
@@ -28,7 +28,7 @@ struct Parties<'a> {
     certificate: &'a str,
 }
 
-impl ProtocolSetup for Setup {
+impl ProtocolSetup for SamlSetup {
     fn recipes(&self) -> Vec<ProtocolRecipe> {
         let all = super::saml_recipes().iter();
         all.map(|(name, recipe)| ProtocolRecipe { name, title: &recipe.title, about: &recipe.about }).collect()
@@ -43,7 +43,7 @@ impl ProtocolSetup for Setup {
         NewApp { addresses, mut fields, recipe, .. }: NewApp<'_>,
     ) -> Result<Map<String, Value>, String> {
         let recipe = saml_recipes::find(recipe);
-        let asks_home = recipe.is_some_and(|recipe| recipe.ask.contains_key(HOME));
+        let asks_home = recipe.is_some_and(|recipe| recipe.ask.contains_key(APP_URL_PARAMETER));
         match (addresses.as_slice(), asks_home || fields.contains_key("saml_acs_urls")) {
             ([], _) => {}
             (_, false) => drop(fields.insert("saml_acs_urls".into(), json!(addresses))),
@@ -56,52 +56,52 @@ impl ProtocolSetup for Setup {
         Ok(fields)
     }
 
-    fn formats(&self) -> &'static [Format] {
+    fn formats(&self) -> &'static [SettingsFormat] {
         &[
-            Format { name: "generic", title: "Generic" },
-            Format { name: "metadata", title: "XML" },
-            Format { name: "mellon", title: "mod_auth_mellon" },
-            Format { name: "pysaml2", title: "pysaml2" },
-            Format { name: "python3-saml", title: "python3-saml" },
+            SettingsFormat { name: "generic", title: "Generic" },
+            SettingsFormat { name: "metadata", title: "XML" },
+            SettingsFormat { name: "mellon", title: "mod_auth_mellon" },
+            SettingsFormat { name: "pysaml2", title: "pysaml2" },
+            SettingsFormat { name: "python3-saml", title: "python3-saml" },
         ]
     }
 
-    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+    fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
         let (client, missing) = (connection.client, "the app's SAML certificate is missing: activate another one");
-        let parties = Parties {
+        let parties = SamlParameters {
             connection,
             endpoints: Endpoints::new(connection.issuer, connection.id),
             entity_id: client.saml_entity_id.as_deref().unwrap_or_default(),
             acs_url: client.saml_acs_urls.first().map_or("", String::as_str),
-            name_id_format: NameIdSource::of(client).map_or("", NameIdSource::format),
+            name_id_format: NameIdSource::for_client(client).map_or("", NameIdSource::format),
             certificate: connection.facts.get("certificate").ok_or(missing)?,
         };
         match format {
-            "metadata" => Ok(vec![parties.metadata("idp-metadata.xml")]),
-            "mellon" => parties.mellon(),
-            "pysaml2" => Ok(parties.pysaml2()),
-            "python3-saml" => Ok(parties.python3_saml()),
+            "metadata" => Ok(vec![parties.metadata_file("idp-metadata.xml")]),
+            "mellon" => parties.mellon_settings(),
+            "pysaml2" => Ok(parties.pysaml2_settings()),
+            "python3-saml" => Ok(parties.python3_saml_settings()),
             _ => saml_recipes::find(connection.recipe)
-                .map_or_else(|| Ok(parties.generic()), |it| parties.by_recipe(it)),
+                .map_or_else(|| Ok(parties.generic_settings()), |it| parties.recipe_settings(it)),
         }
     }
 
-    fn notes(&self, connection: &Connection<'_>, _format: &str) -> Vec<String> {
+    fn notes(&self, connection: &ConnectedApp<'_>, _format: &str) -> Vec<String> {
         let mut notes = attribute_warnings(connection.client);
         notes.push(
             "Turn off single logout and assertion encryption in the app. Signed requests are optional.".to_owned(),
         );
-        notes.extend(saml_recipes::find(connection.recipe).into_iter().flat_map(saml_recipes::notes));
+        notes.extend(saml_recipes::find(connection.recipe).into_iter().flat_map(saml_recipes::recipe_notes));
         notes
     }
 }
 
-fn file(place: &str, syntax: Syntax, text: String) -> FilledSetting {
+fn file_setting(place: &str, syntax: Syntax, text: String) -> FilledSetting {
     FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
 }
 
 /// Replaces each `<<name>>` with its value as a quoted string, which both Python and Apache read.
-fn fill(template: &str, values: &[(&str, &str)]) -> String {
+fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
     let mut parts = template.split("<<");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| {
@@ -111,22 +111,22 @@ fn fill(template: &str, values: &[(&str, &str)]) -> String {
     })
 }
 
-impl Parties<'_> {
-    fn fact(&self, name: &str) -> Option<&str> {
+impl SamlParameters<'_> {
+    fn connection_value(&self, name: &str) -> Option<&str> {
         self.connection.facts.get(name).map(String::as_str)
     }
 
-    fn metadata(&self, place: &str) -> FilledSetting {
-        file(place, Syntax::Text, format!("{}\n", self.fact("metadata").unwrap_or_default()))
+    fn metadata_file(&self, place: &str) -> FilledSetting {
+        file_setting(place, Syntax::Text, format!("{}\n", self.connection_value("metadata").unwrap_or_default()))
     }
 
-    fn by_recipe(&self, recipe: &Recipe) -> Result<Vec<FilledSetting>, String> {
+    fn recipe_settings(&self, recipe: &Recipe) -> Result<Vec<FilledSetting>, String> {
         let base64: String = self.certificate.lines().filter(|line| !line.starts_with('-')).collect();
         let values = [
             ("issuer", self.connection.issuer),
             ("entity_id", &self.endpoints.entity_id),
             ("sso", &self.endpoints.sso),
-            ("metadata", self.fact("metadata").unwrap_or_default()),
+            ("metadata", self.connection_value("metadata").unwrap_or_default()),
             ("certificate", self.certificate),
             ("certificate.base64", &base64),
         ];
@@ -134,7 +134,7 @@ impl Parties<'_> {
         recipe.settings(&RenderContext { values, ..RenderContext::default() })
     }
 
-    fn generic(&self) -> Vec<FilledSetting> {
+    fn generic_settings(&self) -> Vec<FilledSetting> {
         let Endpoints { entity_id, sso, login, .. } = &self.endpoints;
         let attributes: Vec<&str> = attribute_mapping(self.connection.client).iter().map(|(name, _)| *name).collect();
         let fields = [
@@ -144,21 +144,21 @@ impl Parties<'_> {
             ("IdP-initiated sign-in URL", login),
             ("NameID format", self.name_id_format),
             ("SAML attributes", &attributes.join(", ")),
-            ("Certificate fingerprint (SHA-256)", self.fact("fingerprint").unwrap_or_default()),
+            ("Certificate fingerprint (SHA-256)", self.connection_value("fingerprint").unwrap_or_default()),
         ];
         let fields = fields.map(|(label, value)| (label.to_owned(), value.to_owned())).into();
         let mut settings = vec![
-            FilledSetting { fields, ..file("The app's SAML settings", Syntax::Text, String::new()) },
-            file("Signing certificate", Syntax::Text, self.certificate.to_owned()),
+            FilledSetting { fields, ..file_setting("The app's SAML settings", Syntax::Text, String::new()) },
+            file_setting("Signing certificate", Syntax::Text, self.certificate.to_owned()),
         ];
-        let second = self.fact("published_certificate");
-        settings.extend(second.map(|pem| file("Second certificate", Syntax::Text, pem.to_owned())));
+        let second = self.connection_value("published_certificate");
+        settings.extend(second.map(|pem| file_setting("Second certificate", Syntax::Text, pem.to_owned())));
         settings
     }
 
-    fn python3_saml(&self) -> Vec<FilledSetting> {
+    fn python3_saml_settings(&self) -> Vec<FilledSetting> {
         let certificates: Vec<&str> =
-            [self.certificate].into_iter().chain(self.fact("published_certificate")).collect();
+            [self.certificate].into_iter().chain(self.connection_value("published_certificate")).collect();
         let settings = json!({
             "strict": true,
             "sp": {
@@ -173,15 +173,18 @@ impl Parties<'_> {
             },
             "security": { "wantMessagesSigned": true, "wantAssertionsSigned": true, "wantAttributeStatement": false },
         });
-        vec![file("settings.json", Syntax::Json, format!("{settings:#}\n"))]
+        vec![file_setting("settings.json", Syntax::Json, format!("{settings:#}\n"))]
     }
 
-    fn pysaml2(&self) -> Vec<FilledSetting> {
+    fn pysaml2_settings(&self) -> Vec<FilledSetting> {
         let values = [("entity_id", self.entity_id), ("acs_url", self.acs_url), ("format", self.name_id_format)];
-        vec![file("sp_config.py", Syntax::Python, fill(PYSAML2, &values)), self.metadata("idp-metadata.xml")]
+        vec![
+            file_setting("sp_config.py", Syntax::Python, fill_template(PYSAML2, &values)),
+            self.metadata_file("idp-metadata.xml"),
+        ]
     }
 
-    fn mellon(&self) -> Result<Vec<FilledSetting>, String> {
+    fn mellon_settings(&self) -> Result<Vec<FilledSetting>, String> {
         let address = uri::without_scheme(self.acs_url);
         let path = address.find('/').and_then(|start| address[start..].strip_suffix(MELLON_ACS));
         let path = path.filter(|path| !path.is_empty());
@@ -194,9 +197,13 @@ impl Parties<'_> {
         let user = user.ok_or("mod_auth_mellon requires username, sub or email in saml_attributes")?;
         let values = [("entity_id", self.entity_id), ("path", path), ("user", user)];
         Ok(vec![
-            file("Shell", Syntax::Sh, MELLON_KEY.to_owned()),
-            self.metadata("/etc/apache2/mellon/idp-metadata.xml"),
-            file("/etc/apache2/conf-enabled/mellon.conf", Syntax::Text, fill(MELLON, &values)),
+            file_setting("Shell", Syntax::Sh, MELLON_KEY.to_owned()),
+            self.metadata_file("/etc/apache2/mellon/idp-metadata.xml"),
+            file_setting(
+                "/etc/apache2/conf-enabled/mellon.conf",
+                Syntax::Text,
+                fill_template(MELLON_TEMPLATE, &values),
+            ),
         ])
     }
 }

@@ -5,12 +5,12 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use crate::recipes::connect::origin;
-use crate::recipes::{Recipe, Values, registrations};
+use crate::recipes::connect::normalize_origin;
+use crate::recipes::{Recipe, RecipeValues, registrations};
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));
 /// The parameter with the app's URL.
-pub(super) const HOME: &str = "client_uri";
+pub(super) const APP_URL_PARAMETER: &str = "client_uri";
 
 /// The built-in SAML recipes, by name.
 pub fn saml_recipes() -> &'static BTreeMap<&'static str, Recipe> {
@@ -34,12 +34,13 @@ pub(super) fn add_defaults(recipe: &Recipe, fields: &mut Map<String, Value>) -> 
         return Err(format!("{name}: this recipe requires a value such as {example}"));
     }
     let mut home = String::new();
-    if let Some(Value::String(typed)) = fields.get_mut(HOME).filter(|_| !is_complete && recipe.ask.contains_key(HOME))
+    if let Some(Value::String(typed)) =
+        fields.get_mut(APP_URL_PARAMETER).filter(|_| !is_complete && recipe.ask.contains_key(APP_URL_PARAMETER))
     {
-        home = origin(typed).map_err(|problem| format!("{HOME}: {problem}"))?;
+        home = normalize_origin(typed).map_err(|problem| format!("{APP_URL_PARAMETER}: {problem}"))?;
         typed.clone_from(&home);
     }
-    let profiles = registrations(recipe, &[], &Values::from([(HOME.to_owned(), home)]))?;
+    let profiles = registrations(recipe, &[], &RecipeValues::from([(APP_URL_PARAMETER.to_owned(), home)]))?;
     for (name, value) in profiles.into_iter().flat_map(|(_, profile)| profile) {
         fields.entry(name).or_insert(value);
     }
@@ -47,8 +48,8 @@ pub(super) fn add_defaults(recipe: &Recipe, fields: &mut Map<String, Value>) -> 
 }
 
 /// The recipe's notes, and whether it is untested.
-pub(super) fn notes(recipe: &Recipe) -> Vec<String> {
+pub(super) fn recipe_notes(recipe: &Recipe) -> Vec<String> {
     let (title, guide) = (&recipe.title, recipe.guide.first().filter(|_| recipe.tried.is_empty()));
     let untested = guide.map(|guide| format!("This recipe was not tested with {title}. It is based on {guide}"));
-    recipe.notes(&Values::new()).into_iter().chain(untested).collect()
+    recipe.notes(&RecipeValues::new()).into_iter().chain(untested).collect()
 }

@@ -13,7 +13,7 @@ const SVG: &str = "image/svg+xml";
 const ACTIVE_ELEMENTS: [&str; 7] = ["script", "foreignObject", "iframe", "embed", "object", "handler", "listener"];
 const HTML_NAMESPACE: &str = "http://www.w3.org/1999/xhtml";
 /// The data URLs that an image may embed. They cannot contain code.
-const EMBEDDED: [&str; 6] =
+const ALLOWED_DATA_URLS: [&str; 6] =
     ["data:image/png", "data:image/jpeg", "data:image/jpg", "data:image/webp", "data:image/gif", "data:font/"];
 /// For each element, the parser visits all ancestors and copies their namespace declarations, which takes quadratic
 /// time. This limits the total number of such steps.
@@ -113,7 +113,7 @@ fn check_css(place: &str, css: &str) -> Result<(), String> {
 }
 
 fn is_internal(reference: &str) -> bool {
-    reference.starts_with('#') || EMBEDDED.iter().any(|prefix| reference.starts_with(prefix))
+    reference.starts_with('#') || ALLOWED_DATA_URLS.iter().any(|prefix| reference.starts_with(prefix))
 }
 
 fn active_content_error(name: &str) -> String {

@@ -12,15 +12,15 @@ use symbolon_core::replica::IdentityKeys;
 use symbolon_server_base::acme::AcmeSection;
 use symbolon_server_base::config::options::{self, OptionValue};
 use symbolon_server_base::config::{self, Settings};
-use symbolon_server_base::crypto::identity::{self, write_new, write_over};
+use symbolon_server_base::crypto::identity::{self, write_atomically, write_new};
 use symbolon_server_base::formats::urls::origin_of;
-use symbolon_server_base::pki::authority::{CertificateAuthority, KEY, hosts};
+use symbolon_server_base::pki::authority::{CA_KEY_FILE, CertificateAuthority, node_hosts};
 use symbolon_server_base::ports::Clock as _;
 use symbolon_server_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
-use super::{CONFIG, Environment, PendingSetup, format_problems, link};
-use crate::setup::new_node::{InitialConfig, NO_USERS, TlsFiles, first_validity, users_toml};
+use super::{CONFIG_FILE, Environment, PendingSetup, format_problems, link};
+use crate::setup::new_node::{InitialConfig, NO_USERS, TlsFiles, initial_certificate_validity, users_toml};
 
 /// The staging directory, while its files are being written.
 const STAGING_DIR: &str = "setup.new";
@@ -51,11 +51,11 @@ impl PendingSetup {
         let (tls, Settings { tls_cert, tls_key, .. }) = (self.dir.join("tls"), &self.settings);
         let are_default = *tls_cert == tls.join("server.pem") && *tls_key == tls.join("server.key");
         if !are_default || tls_cert.exists() || tls_key.exists() {
-            return Ok(are_default && tls.join(KEY).exists());
+            return Ok(are_default && tls.join(CA_KEY_FILE).exists());
         }
         let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
         let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?;
-        let pems = TlsFiles::make(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
+        let pems = TlsFiles::generate(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
         let staging = self.dir.join("tls.new");
         recreate_dir(&staging).map_err(path_error(&staging))?;
         pems.files().into_iter().try_for_each(|(name, text, mode)| {
@@ -71,25 +71,24 @@ impl PendingSetup {
     pub(super) fn create_node(&self, origin: UserSource<'_>, issuer: &str) -> Result<(), String> {
         if self.dir.join(COMMITTED_DIR).exists() {
             // An earlier attempt made the node, but could not move its files to their places.
-            return install(&self.dir, &self.environment);
+            return install_staged_files(&self.dir, &self.environment);
         }
         let cluster = match &origin {
             UserSource::Administrator { .. } => &self.settings.cluster_name,
             UserSource::Invited { cluster, .. } => *cluster,
         };
-        let mut config = self.config(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
+        let mut config = self.config_text(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
         if let UserSource::Administrator { uses_acme: true, .. } = origin {
             // This includes the environment's options, so the file names the CA whose terms were accepted.
-            let mut section = AcmeSection::of(&self.settings);
+            let mut section = AcmeSection::from_settings(&self.settings);
             section.set("enabled", true);
             section.set("accept_terms", true);
-            config += &section.text();
+            config += &section.to_toml();
         }
         let settings = match self.has_config {
             true => self.settings.clone(),
-            false => {
-                config::parse(&self.dir.join(CONFIG), &config, self.environment.clone()).map_err(format_problems)?
-            }
+            false => config::parse(&self.dir.join(CONFIG_FILE), &config, self.environment.clone())
+                .map_err(format_problems)?,
         };
         let staging = self.dir.join(STAGING_DIR);
         recreate_dir(&staging).map_err(path_error(&staging))?;
@@ -106,7 +105,7 @@ impl PendingSetup {
             }
         }
         if !self.has_config {
-            write(CONFIG, &config, 0o644)?;
+            write(CONFIG_FILE, &config, 0o644)?;
         }
         if let Some(certificate) = self.certificate_for(&settings)? {
             write("server.pem", &certificate, 0o644)?;
@@ -114,12 +113,12 @@ impl PendingSetup {
         // This rename is the commit point: after it, the next start completes an interrupted setup.
         fs::rename(&staging, self.dir.join(COMMITTED_DIR)).map_err(path_error(&staging))?;
         fs::File::open(&self.dir).and_then(|dir| dir.sync_all()).map_err(path_error(&self.dir))?;
-        install(&self.dir, &self.environment)
+        install_staged_files(&self.dir, &self.environment)
     }
 
     /// The configuration of the node. Options of `http` that the environment sets are written into it, too, because commands of another user on
     /// this machine do not have this environment.
-    fn config(&self, cluster: &str, issuer: &str, joins: bool) -> String {
+    fn config_text(&self, cluster: &str, issuer: &str, joins: bool) -> String {
         let Settings { node_name, listen, address, .. } = &self.settings;
         // A lone node is reached at the origin of the issuer. A node that joins needs an address of its own.
         let issuer_origin = origin_of(issuer);
@@ -128,21 +127,24 @@ impl PendingSetup {
             false => (listen.ip().is_unspecified() && !joins).then_some(&*issuer_origin),
         };
         let http = http_lines(&self.settings);
-        InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }.text()
+        InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }
+            .to_toml()
     }
 
     /// A new certificate from the node's own CA, if the current one does not cover all of the node's hosts.
     fn certificate_for(&self, settings: &Settings) -> Result<Option<String>, String> {
-        let (tls, known) = (self.dir.join("tls"), hosts(&self.settings));
-        let is_ours = settings.tls_cert == tls.join("server.pem") && tls.join(KEY).exists();
-        if !is_ours || hosts(settings).iter().all(|host| known.contains(host)) {
+        let (tls, known) = (self.dir.join("tls"), node_hosts(&self.settings));
+        let is_ours = settings.tls_cert == tls.join("server.pem") && tls.join(CA_KEY_FILE).exists();
+        if !is_ours || node_hosts(settings).iter().all(|host| known.contains(host)) {
             return Ok(None);
         }
         let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
         let key = Zeroizing::new(fs::read_to_string(&settings.tls_key).map_err(path_error(&settings.tls_key))?);
         let pair = KeyPair::from_pem(&key).map_err(failed)?;
         let ca = CertificateAuthority::read(&tls)?;
-        ca.issue(&settings.node_name, hosts(settings), &pair, first_validity()).map(Some).map_err(failed)
+        ca.issue(&settings.node_name, node_hosts(settings), &pair, initial_certificate_validity())
+            .map(Some)
+            .map_err(failed)
     }
 }
 
@@ -173,13 +175,13 @@ fn recreate_dir(path: &Path) -> io::Result<()> {
 }
 
 /// Moves the staged files of a new node, if any, to their final paths. The identity comes last.
-pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), String> {
+pub(super) fn install_staged_files(dir: &Path, environment: &Environment) -> Result<(), String> {
     let committed = dir.join(COMMITTED_DIR);
     if !committed.exists() {
         return Ok(());
     }
-    let path = dir.join(CONFIG);
-    move_into_place(&committed.join(CONFIG), &path)?;
+    let path = dir.join(CONFIG_FILE);
+    move_into_place(&committed.join(CONFIG_FILE), &path)?;
     let settings = config::read(&path, environment.clone()).map_err(format_problems)?;
     move_into_place(&committed.join("server.pem"), &settings.tls_cert)?;
     if let Some(users) = &settings.users_file {
@@ -189,7 +191,7 @@ pub(super) fn install(dir: &Path, environment: &Environment) -> Result<(), Strin
     move_into_place(&committed.join("identity.key"), &settings.identity_file)?;
     // The new names are synced to the disk before the old ones are removed.
     fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(path_error(dir))?;
-    match fs::remove_file(dir.join(link::FILE)) {
+    match fs::remove_file(dir.join(link::KEY_FILE)) {
         Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(path_error(dir)(problem)),
         _ => {}
     }
@@ -215,6 +217,6 @@ fn move_into_place(from: &Path, to: &Path) -> Result<(), String> {
         return Ok(());
     }
     let mode = fs::metadata(from).map_err(path_error(from))?.permissions().mode() & 0o777;
-    let written = if is_certificate { write_over(to, &bytes, mode) } else { write_new(to, &bytes, mode) };
+    let written = if is_certificate { write_atomically(to, &bytes, mode) } else { write_new(to, &bytes, mode) };
     written.map_err(path_error(to))
 }

@@ -12,7 +12,7 @@ use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 /// The file with the secret and the origin of setup links. It exists as long as a directory waits for its first start.
-pub const FILE: &str = "setup.key";
+pub const KEY_FILE: &str = "setup.key";
 pub const PATH: &str = "/ui/setup";
 /// The lifetime of a link, in seconds.
 pub const LINK_LIFETIME_S: u64 = 3600;
@@ -38,8 +38,8 @@ impl SetupLock {
     ///
     /// # Errors
     /// A message: the file cannot be written, or another process has locked the directory.
-    pub fn begin(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
-        let path = dir.join(FILE);
+    pub fn acquire(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
+        let path = dir.join(KEY_FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
         let key = LinkKey { secret: crypto.bytes(), origin };
         // The file itself is locked, so it is written in place and not replaced.
@@ -55,7 +55,7 @@ impl SetupLock {
             }
             Err(TryLockError::Error(problem)) => return Err(failed(problem)),
         }
-        let text = Zeroizing::new(format!("{}\n{}\n", &*hex(&key.secret[..]), key.origin));
+        let text = Zeroizing::new(format!("{}\n{}\n", &*encode_hex(&key.secret[..]), key.origin));
         file.set_len(0).and_then(|()| file.write_all(text.as_bytes())).map_err(failed)?;
         Ok(SetupLock { key, _lock: file })
     }
@@ -63,7 +63,7 @@ impl SetupLock {
 
 /// Whether a running server is waiting for setup in this directory. A stopped server leaves the file, but not its lock.
 pub fn is_locked(dir: &Path) -> bool {
-    File::open(dir.join(FILE)).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    File::open(dir.join(KEY_FILE)).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 impl LinkKey {
@@ -72,7 +72,7 @@ impl LinkKey {
     /// # Errors
     /// A message: the file cannot be read.
     pub fn read(dir: &Path) -> Result<Option<LinkKey>, String> {
-        let path = dir.join(FILE);
+        let path = dir.join(KEY_FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
         let file = match File::open(&path) {
             Ok(file) => file,
@@ -85,37 +85,41 @@ impl LinkKey {
         }
         let text = Zeroizing::new(io::read_to_string(file).map_err(failed)?);
         let mut lines = text.lines();
-        let secret = lines.next().and_then(unhex);
+        let secret = lines.next().and_then(decode_hex);
         let key = secret.zip(lines.next()).map(|(secret, origin)| LinkKey { secret, origin: origin.to_owned() });
         key.map(Some).ok_or_else(|| format!("{} is incomplete: try again in a moment", path.display()))
     }
 
     /// A new setup link, whose lifetime starts now.
-    pub fn link(&self, now: Wall) -> Zeroizing<String> {
-        Zeroizing::new(format!("{}{PATH}?token={}", self.origin, &*self.token(now.seconds() + LINK_LIFETIME_S)))
+    pub fn create_link(&self, now: Wall) -> Zeroizing<String> {
+        Zeroizing::new(format!(
+            "{}{PATH}?token={}",
+            self.origin,
+            &*self.derive_token(now.seconds() + LINK_LIFETIME_S)
+        ))
     }
 
     /// Whether this is the token of a link that has not expired.
-    pub fn admits(&self, token: &str, now: Wall) -> bool {
+    pub fn is_valid_token(&self, token: &str, now: Wall) -> bool {
         let Some((expiry, _)) = token.split_at_checked(token.len().saturating_sub(PROOF_CHARS)) else { return false };
         let Ok(expiry) = u64::from_str_radix(expiry, 16) else { return false };
-        let is_authentic = bool::from(self.token(expiry).as_bytes().ct_eq(token.as_bytes()));
+        let is_authentic = bool::from(self.derive_token(expiry).as_bytes().ct_eq(token.as_bytes()));
         is_authentic && now.seconds() < expiry
     }
 
-    fn token(&self, expiry: u64) -> Zeroizing<String> {
+    fn derive_token(&self, expiry: u64) -> Zeroizing<String> {
         let proof = hkdf32(&self.secret[..], &expiry.to_be_bytes(), b"symbolon setup link v1");
-        Zeroizing::new(format!("{expiry:x}{}", &*hex(&proof[..PROOF_CHARS / 2])))
+        Zeroizing::new(format!("{expiry:x}{}", &*encode_hex(&proof[..PROOF_CHARS / 2])))
     }
 }
 
-fn hex(bytes: &[u8]) -> Zeroizing<String> {
+fn encode_hex(bytes: &[u8]) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
     bytes.iter().for_each(|byte| text.push_str(&format!("{byte:02x}")));
     text
 }
 
-fn unhex(text: &str) -> Option<Secret32> {
+fn decode_hex(text: &str) -> Option<Secret32> {
     let mut secret = Secret32::default();
     if text.len() != 2 * secret.len() || !text.is_ascii() {
         return None;
@@ -128,4 +132,4 @@ fn unhex(text: &str) -> Option<Secret32> {
 
 // Released names.
 #[doc(hidden)]
-pub use self::LINK_LIFETIME_S as GOOD_FOR_S;
+pub use self::{KEY_FILE as FILE, LINK_LIFETIME_S as GOOD_FOR_S};

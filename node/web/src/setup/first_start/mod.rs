@@ -20,7 +20,7 @@ use symbolon_server_base::net::server::{Respond, Server, clamp_to_file_limit};
 use symbolon_server_base::pki::tls;
 use symbolon_server_base::ports::Clock as _;
 use symbolon_server_base::runtime::clock::SystemClock;
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
@@ -31,12 +31,12 @@ use crate::setup::branding::Branding;
 use crate::setup::new_node::{DEFAULT_CLUSTER_NAME, InitialConfig, conflicting_entry};
 
 /// The configuration of a node in its directory.
-pub const CONFIG: &str = "symbolon.toml";
+pub const CONFIG_FILE: &str = "symbolon.toml";
 /// A placeholder for the node's address until one is configured. Names under `invalid` never exist (RFC 6761, section
 /// 6.4).
 const UNSET_ADDRESS: &str = "https://unset.invalid";
 /// Entries that a directory may have before its first start: a certificate of the operator's own, and remains of an earlier start.
-const ALLOWED_ENTRIES: [&str; 3] = ["tls", link::FILE, files::COMMITTED_DIR];
+const ALLOWED_ENTRIES: [&str; 3] = ["tls", link::KEY_FILE, files::COMMITTED_DIR];
 
 /// Environment variables, as pairs of name and value.
 pub type Environment = Vec<(String, String)>;
@@ -70,8 +70,8 @@ pub use PendingSetup as Vacant;
 /// # Errors
 /// The configuration is invalid, or the directory contains unexpected files.
 pub fn inspect_dir(dir: &Path, environment: Environment) -> Result<NodeDirectory, String> {
-    files::install(dir, &environment)?;
-    let path = dir.join(CONFIG);
+    files::install_staged_files(dir, &environment)?;
+    let path = dir.join(CONFIG_FILE);
     let has_config = path.exists();
     let settings = match has_config {
         true => config::read(&path, environment.clone()),
@@ -80,7 +80,7 @@ pub fn inspect_dir(dir: &Path, environment: Environment) -> Result<NodeDirectory
     let settings = settings.map_err(format_problems)?;
     let traces = [
         settings.identity_file.clone(),
-        settings.database(),
+        settings.database_file(),
         settings.peers_file(),
         settings.cluster_file(),
         settings.invitation_file(),
@@ -91,7 +91,7 @@ pub fn inspect_dir(dir: &Path, environment: Environment) -> Result<NodeDirectory
         (true, Some(_)) => return Ok(NodeDirectory::Node),
         (false, Some(found)) => {
             return Err(format!(
-                "{} has no {CONFIG}, but {} exists: restore the node's configuration file, or use an empty \
+                "{} has no {CONFIG_FILE}, but {} exists: restore the node's configuration file, or use an empty \
                  directory for a new node",
                 dir.display(),
                 found.display()
@@ -128,7 +128,7 @@ fn provisional_config() -> String {
         address: Some(UNSET_ADDRESS),
         http: "",
     }
-    .text()
+    .to_toml()
 }
 
 /// The origin at which this machine reaches a process that listens on this port.
@@ -152,7 +152,7 @@ impl PendingSetup {
     }
 
     /// The origin at which a browser most likely reaches this process, which listens on this port.
-    fn origin(&self, port: u16) -> String {
+    fn likely_origin(&self, port: u16) -> String {
         if self.is_set("http.address") {
             return self.settings.address.clone();
         }
@@ -173,7 +173,7 @@ impl PendingSetup {
         health: fn(Arc<SetupState>) -> A,
     ) -> Result<SetupServer, String> {
         let users = self.settings.users_file.clone();
-        let config = self.dir.join(CONFIG);
+        let config = self.dir.join(CONFIG_FILE);
         match users {
             None => {
                 let config = config.display();
@@ -194,16 +194,16 @@ impl PendingSetup {
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
         let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
         let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
-        let lock = SetupLock::begin(&self.dir, self.origin(port), &self.crypto)?;
+        let lock = SetupLock::acquire(&self.dir, self.likely_origin(port), &self.crypto)?;
         let uses_own_ca = self.make_certificate()?;
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
-        let tls = (!plain).then(|| tls::server(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
+        let tls = (!plain).then(|| tls::load_server_tls(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
         let languages = Branding::read(&self.settings).map_err(|e| e.to_string())?.languages;
         let (callers, max_connections) = (Arc::new(callers.clone()), clamp_to_file_limit(*connections, 0));
         let warns = uses_own_ca && !plain && !self.is_set("cluster.issuer");
         let is_known = self.is_set("http.address") || self.is_set("cluster.issuer");
         let is_anywhere = self.settings.listen.ip().is_unspecified() && !is_known;
-        let link = lock.key.link(now());
+        let link = lock.key.create_link(now());
         let here = Some(local_origin(&self.settings, port)).filter(|here| is_known && !link.starts_with(here));
         let created = watch::Sender::new(false);
         let state = Arc::new(SetupState::new(self, lock, languages, created.clone()));
@@ -229,10 +229,10 @@ impl PendingSetup {
     ///
     /// # Errors
     /// Messages: the configuration does not fit, or the directory cannot be written.
-    pub fn join(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
+    pub fn create_joining_node(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
         std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
         // The lock keeps other processes from making a node in this directory meanwhile.
-        let _lock = SetupLock::begin(&self.dir, self.origin(self.settings.listen.port()), &self.crypto)?;
+        let _lock = SetupLock::acquire(&self.dir, self.likely_origin(self.settings.listen.port()), &self.crypto)?;
         self.make_certificate()?;
         self.create_node(files::UserSource::Invited { cluster, invitation }, issuer)
     }
@@ -253,9 +253,9 @@ pub struct SetupServer {
 
 impl SetupServer {
     /// Waits until the node is made. Returns the sockets, on which the node is served next.
-    pub async fn made(self) -> Listeners {
+    pub async fn wait_for_setup(self) -> Listeners {
         let mut created = self.created.subscribe();
-        stopped(&mut created).await;
+        wait_for_stop(&mut created).await;
         self.listeners
     }
 }
@@ -265,7 +265,7 @@ impl SetupServer {
 /// # Errors
 /// A message: the directory cannot be read.
 pub fn new_setup_link(dir: &Path) -> Result<Option<Zeroizing<String>>, String> {
-    Ok(LinkKey::read(dir)?.map(|key| key.link(now())))
+    Ok(LinkKey::read(dir)?.map(|key| key.create_link(now())))
 }
 
 fn now() -> Wall {
@@ -274,4 +274,4 @@ fn now() -> Wall {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{inspect_dir as look_at, new_setup_link as another_link};
+pub use self::{CONFIG_FILE as CONFIG, inspect_dir as look_at, new_setup_link as another_link};

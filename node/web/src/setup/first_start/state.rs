@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::login::{MIN_PASSWORD_CHARS, Weakness, check_password};
+use symbolon_core::login::{MIN_PASSWORD_CHARS, PasswordWeakness, check_password};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::time::Wall;
 use symbolon_server_base::config::acme::{self, AcmeSettings};
@@ -47,7 +47,7 @@ pub(crate) enum SetupError {
     /// The login name is invalid, for this reason.
     Name(String),
     /// The password is too long, or has this weakness.
-    Password(Option<Weakness>),
+    Password(Option<PasswordWeakness>),
     /// Another submission has already created the node.
     AlreadySetUp,
     /// The files cannot be written.
@@ -70,7 +70,7 @@ impl SetupState {
 
     /// Whether this is the token of a setup link that has not expired.
     pub(crate) fn is_valid_token(&self, token: &str) -> bool {
-        self.lock.key.admits(token, now())
+        self.lock.key.is_valid_token(token, now())
     }
 
     /// The public address, if the operator chose it already.
@@ -102,7 +102,7 @@ impl SetupState {
             None => parse_issuer(&form.address, self.uses_tls())?,
         };
         let uses_acme = form.uses_acme;
-        if uses_acme && (self.acme_offer().is_none() || !acme::is_public_name(&acme::host(&issuer))) {
+        if uses_acme && (self.acme_offer().is_none() || !acme::is_public_name(&acme::url_host(&issuer))) {
             return Err(SetupError::Acme);
         }
         let name = new_login_name(&form.name).map_err(|invalid| SetupError::Name(invalid.to_string()))?;

@@ -38,28 +38,29 @@ impl<S: System> Run<'_, S> {
     /// Records a message with this description, and returns a hash of its kind.
     pub(super) fn cover_send(&mut self, node: usize, text: &str) -> u64 {
         let Some(coverage) = &mut self.coverage else { return 0 };
-        coverage.exploration.sent(node, self.at_ms);
+        coverage.exploration.record_send(node, self.at_ms);
         self.cover_effect(text.split(|c: char| !c.is_alphabetic()).next().unwrap_or_default())
     }
 
     pub(super) fn cover_write(&mut self, node: usize) {
         if let Some(coverage) = &mut self.coverage {
-            coverage.exploration.wrote(node, self.at_ms);
-            self.cover_effect(WRITE);
+            coverage.exploration.record_write(node, self.at_ms);
+            self.cover_effect(WRITE_KIND);
         }
     }
 
     /// Records an event, after its effects.
-    pub(super) fn cover(&mut self, node: usize, event: impl Hash) {
+    pub(super) fn cover_event(&mut self, node: usize, event: impl Hash) {
         let Some(Coverage { exploration, effects, writers }) = &mut self.coverage else { return };
         let (state, event) = (&self.nodes[node], fingerprint((event, &effects)));
         let is_recent = state.incarnation > 1 && self.at_ms - state.started_ms < RECENT_MS;
         // No step can follow the heal.
         if !self.is_healed && !effects.is_empty() {
-            exploration.reach((event, is_recent, self.cut.touches(node), state.disk.is_idle()), self.at_ms);
-            exploration.reach((event, is_recent, writers[node]), self.at_ms);
+            exploration
+                .record_point((event, is_recent, self.cut.affects_node(node), state.disk.is_idle()), self.at_ms);
+            exploration.record_point((event, is_recent, writers[node]), self.at_ms);
         }
-        if effects.contains(&fingerprint(WRITE)) {
+        if effects.contains(&fingerprint(WRITE_KIND)) {
             writers[node] = [writers[node][1], event];
         }
         effects.clear();
@@ -67,4 +68,4 @@ impl<S: System> Run<'_, S> {
 }
 
 /// The kind of a write. It contains a space, so that no message has this kind.
-const WRITE: &str = "disk write";
+const WRITE_KIND: &str = "disk write";

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use super::{CRASH, DISK, Input, Origin, Run, ScheduledEvent};
-use crate::cluster::simulation::Rules;
+use super::{CRASH_KEY, DISK_KEY, InputOrigin, MachineInput, Run, ScheduledEvent};
+use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{DiskOf, Event, Machine, System};
 use crate::faults::{CommitOutcome, Store, WriteQueue};
 use crate::history::{Index, WriteOutcome};
@@ -11,7 +11,7 @@ use crate::history::{Index, WriteOutcome};
 pub(super) struct Disk<D> {
     pub store: Store<Option<D>>,
     pub queue: WriteQueue<PendingWrite<D>>,
-    /// In place of `queue` under [`Rules::Basic`]: the pending writes, and the time at which the last one is durable.
+    /// In place of `queue` under [`SimulationKind::Basic`]: the pending writes, and the time at which the last one is durable.
     pub sequence: (VecDeque<PendingWrite<D>>, u64),
     /// The index of the latest step that makes writes fail, and the true time until which they do.
     pub failing: (usize, u64),
@@ -26,7 +26,7 @@ pub(super) struct Disk<D> {
 /// A write that is not durable yet.
 pub(super) struct PendingWrite<D> {
     data: D,
-    origin: Origin,
+    origin: InputOrigin,
     /// The index among the recorded writes.
     recorded: Option<Index>,
 }
@@ -53,23 +53,23 @@ impl<D> Disk<D> {
 
 impl<S: System> Run<'_, S> {
     pub(super) fn write(&mut self, node: usize, data: DiskOf<S>) {
-        self.trace(node, format_args!("writes"));
+        self.add_to_trace(node, format_args!("writes"));
         self.cover_write(node);
-        let recorded = self.log.as_mut().map(|log| log.writing(node, S::Machine::describe_write(&data)));
-        let origin = Origin { cause: self.log.as_ref().and_then(|log| log.current), ..Origin::default() };
+        let recorded = self.log.as_mut().map(|log| log.record_write(node, S::Machine::describe_write(&data)));
+        let origin = InputOrigin { cause: self.log.as_ref().and_then(|log| log.current), ..InputOrigin::default() };
         let write = PendingWrite { data, origin, recorded };
-        if self.world.rules == Rules::Basic {
+        if self.world.rules == SimulationKind::Basic {
             return self.basic_write(node, write);
         }
         if self.nodes[node].disk.queue.push(write) {
             return self.begin_commit(node);
         }
         self.end_write(recorded, WriteOutcome::Failed);
-        self.nodes[node].inbox.push_back(Input { event: None, origin });
+        self.nodes[node].inbox.push_back(MachineInput { event: None, origin });
     }
 
     fn begin_commit(&mut self, node: usize) {
-        let rng = self.rng_at(DISK, node);
+        let rng = self.rng_at(DISK_KEY, node);
         let state = &mut self.nodes[node];
         // The queue would key its own draw by the number of earlier commits.
         let slow_ms = rng.at(0).between(0, state.disk.delays_ms.iter().copied().max().unwrap_or(0));
@@ -97,30 +97,30 @@ impl<S: System> Run<'_, S> {
         let disk = &mut self.nodes[node].disk;
         disk.queue.fails = self.at_ms < disk.failing.1;
         let outcome = match self.world.rules {
-            Rules::Basic => disk.sequence.0.pop_front().map(|write| CommitOutcome::Durable(vec![write])),
-            Rules::Full => disk.queue.finish_commit(number),
+            SimulationKind::Basic => disk.sequence.0.pop_front().map(|write| CommitOutcome::Durable(vec![write])),
+            SimulationKind::Full => disk.queue.finish_commit(number),
         };
         let mut inputs = Vec::new();
         match outcome {
             Some(CommitOutcome::Durable(writes)) => {
                 for write in writes {
-                    inputs.push(Input { event: Some(Event::Written), origin: write.origin });
-                    self.store(node, write);
+                    inputs.push(MachineInput { event: Some(Event::Written), origin: write.origin });
+                    self.persist_write(node, write);
                 }
             }
             Some(CommitOutcome::Failed(writes)) => {
                 for write in writes {
-                    inputs.push(Input { event: None, origin: write.origin });
+                    inputs.push(MachineInput { event: None, origin: write.origin });
                     self.end_write(write.recorded, WriteOutcome::Failed);
                 }
             }
             None => return,
         }
         self.begin_commit(node);
-        self.deliver(node, inputs);
+        self.deliver_inputs(node, inputs);
     }
 
-    fn store(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
+    fn persist_write(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
         self.apply(node, write.data);
         self.end_write(write.recorded, WriteOutcome::Durable);
     }
@@ -139,11 +139,11 @@ impl<S: System> Run<'_, S> {
     /// Applies a crash to the pending writes: a prefix of them is durable, and the next one may be torn.
     pub(super) fn crash_disk(&mut self, node: usize) {
         let rng = match self.world.rules {
-            Rules::Basic => self.prepare_basic_crash(node),
-            Rules::Full => self.rng_at(CRASH, node),
+            SimulationKind::Basic => self.prepare_basic_crash(node),
+            SimulationKind::Full => self.rng_at(CRASH_KEY, node),
         };
         let crash = self.nodes[node].disk.queue.crash(rng, self.plan.conditions.torn);
-        crash.kept.into_iter().for_each(|write| self.store(node, write));
+        crash.kept.into_iter().for_each(|write| self.persist_write(node, write));
         if let Some(write) = crash.torn {
             let part = S::Machine::tear_write(write.data, rng.at(2));
             self.end_write(write.recorded, if part.is_some() { WriteOutcome::Torn } else { WriteOutcome::Lost });

@@ -1,4 +1,4 @@
-//! Records a run in the machine's own terms: the history, the details for the debugger, and which event caused which.
+//! Records a cluster run: its history, the details for the debugger, and the causal links between events.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -6,20 +6,20 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::Origin;
+use super::InputOrigin;
 use crate::cluster::{Event, Machine};
 use crate::faults::Link;
 use crate::history::{
-    Details, Entry, Fields, HistoryEvent, HistoryWriter, Index, MAX_ENTRIES, MessagePurpose, MessageSummary,
+    Entry, Fields, HistoryEvent, HistoryWriter, Index, MAX_ENTRIES, MessagePurpose, MessageSummary, RunDetails,
     Severity, WriteOutcome,
 };
 
 /// The maximum length of a value in a sentence, in characters.
 const MAX_VALUE: usize = 60;
 
-pub(in crate::cluster) struct Log {
+pub(in crate::cluster) struct RunRecorder {
     pub scribe: HistoryWriter,
-    pub details: Details,
+    pub details: RunDetails,
     /// The events that machines handled, except those without consequences.
     pub handled: Vec<HandledEvent>,
     /// The index of the event that is being handled. `None` once the list is full.
@@ -66,24 +66,34 @@ pub(in crate::cluster) struct Outage {
     is_over: bool,
 }
 
-impl Log {
-    pub(super) fn new(nodes: Vec<String>) -> Log {
+impl RunRecorder {
+    pub(super) fn new(nodes: Vec<String>) -> RunRecorder {
         let (details, handled, current, outages, steps, occasion) = Default::default();
         let (fields, timers) = (vec![Fields::new(); nodes.len()], vec![0; nodes.len()]);
-        Log { scribe: HistoryWriter::new(nodes), details, handled, current, outages, steps, fields, timers, occasion }
+        RunRecorder {
+            scribe: HistoryWriter::new(nodes),
+            details,
+            handled,
+            current,
+            outages,
+            steps,
+            fields,
+            timers,
+            occasion,
+        }
     }
 
-    pub(super) fn started<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
-        let (changes, _) = self.observe(node, machine);
+    pub(super) fn record_start<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
+        let (changes, _) = self.record_state(node, machine);
         self.outage_entry(node, HistoryEvent::Up { kept: !is_replaced });
-        if let Some(changes) = changes.filter(|_| self.outage(node).is_some()) {
+        if let Some(changes) = changes.filter(|_| self.current_outage(node).is_some()) {
             let what = format!("the restart changed {changes}");
             self.outage_entry(node, HistoryEvent::Noted { what, weight: Severity::News });
         }
-        self.outage(node).into_iter().for_each(|outage| outage.is_over = true);
+        self.current_outage(node).into_iter().for_each(|outage| outage.is_over = true);
     }
 
-    pub(super) fn crashed(&mut self, node: usize, step: usize) {
+    pub(super) fn record_crash(&mut self, node: usize, step: usize) {
         self.scribe.set_state(node, None);
         self.timers[node] = 0;
         self.details.set_state(node, self.scribe.moment(), Fields::new());
@@ -99,17 +109,17 @@ impl Log {
     }
 
     /// The outage that the node is in.
-    fn outage(&mut self, node: usize) -> Option<&mut Outage> {
+    fn current_outage(&mut self, node: usize) -> Option<&mut Outage> {
         self.outages.iter_mut().rfind(|outage| outage.node == node).filter(|outage| !outage.is_over)
     }
 
     fn outage_entry(&mut self, node: usize, kind: HistoryEvent) {
-        let entry = self.scribe.entry(Some(node), kind, Vec::new());
-        self.outage(node).into_iter().for_each(|outage| outage.entries.push(entry));
+        let entry = self.scribe.record(Some(node), kind, Vec::new());
+        self.current_outage(node).into_iter().for_each(|outage| outage.entries.push(entry));
     }
 
     /// Records that a machine is about to handle an event; `None` is a failed write.
-    pub(super) fn handling<M: Machine>(&mut self, node: usize, event: Option<&Event<M>>, origin: Origin) {
+    pub(super) fn begin_event<M: Machine>(&mut self, node: usize, event: Option<&Event<M>>, origin: InputOrigin) {
         self.timers[node] -= u64::from(matches!(event, Some(Event::Tick)));
         let history = &self.scribe.history;
         let mut sender = None;
@@ -121,7 +131,7 @@ impl Log {
             Some(Event::Call { call, .. }) => (format!("receives the request {call:?}"), format!("after {call:?}")),
             Some(Event::Message { from, message }) => {
                 sender = Some(*from);
-                let text = shortened(&M::describe_message(message), 2 * MAX_VALUE);
+                let text = truncate_text(&M::describe_message(message), 2 * MAX_VALUE);
                 (format!("receives {text} from {}", history.node(*from)), format!("after receiving {text}"))
             }
         };
@@ -130,7 +140,8 @@ impl Log {
             self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
         }
         self.current = (self.handled.len() < MAX_ENTRIES).then_some(self.handled.len());
-        let (at_ms, position, Origin { cause, message, .. }) = (self.scribe.now_ms, history.entries.len(), origin);
+        let (at_ms, position, InputOrigin { cause, message, .. }) =
+            (self.scribe.now_ms, history.entries.len(), origin);
         let (changes, sent, effects, has_responded) = Default::default();
         let handled =
             HandledEvent { node, at_ms, position, cause, message, event, changes, sent, effects, has_responded };
@@ -138,8 +149,8 @@ impl Log {
     }
 
     /// Records what the event changed in the machine.
-    pub(super) fn handled<M: Machine>(&mut self, node: usize, machine: &M) {
-        let (Some(changes), has_new_state) = self.observe(node, machine) else { return };
+    pub(super) fn end_event<M: Machine>(&mut self, node: usize, machine: &M) {
+        let (Some(changes), has_new_state) = self.record_state(node, machine) else { return };
         let what = format!("{changes}, {}", self.occasion.0);
         let kind = match self.occasion.1 {
             Some(from) if has_new_state => HistoryEvent::Merged { from, what, full: false, way: 0 },
@@ -149,16 +160,16 @@ impl Log {
             },
             None => HistoryEvent::Noted { what, weight: Severity::News },
         };
-        let entry = self.scribe.entry(Some(node), kind, Vec::new());
+        let entry = self.scribe.record(Some(node), kind, Vec::new());
         self.current_event().into_iter().for_each(|handled| handled.changes = Some((changes.clone(), entry)));
     }
 
     /// Records a machine's state. Returns the changes to its fields, and whether its replicated state changed.
-    fn observe<M: Machine>(&mut self, node: usize, machine: &M) -> (Option<String>, bool) {
+    fn record_state<M: Machine>(&mut self, node: usize, machine: &M) -> (Option<String>, bool) {
         let state = blake3::hash(format!("{:?}", machine.state()).as_bytes());
         let has_new_state = self.scribe.set_state(node, Some(*state.as_bytes()));
         let fields = machine.inspect();
-        let changes = changes(&self.fields[node], &fields);
+        let changes = describe_changes(&self.fields[node], &fields);
         self.details.set_state(node, self.scribe.moment(), fields.clone());
         self.fields[node] = fields;
         (changes, has_new_state)
@@ -168,14 +179,14 @@ impl Log {
         self.handled.get_mut(self.current?)
     }
 
-    pub(super) fn sent(&mut self, link: Link, what: String, is_heartbeat: bool) -> Index {
-        let cargo = if is_heartbeat { MessagePurpose::Beat } else { MessagePurpose::Changes };
-        let message = self.scribe.sent(link, MessageSummary { what, cargo, items: Vec::new() }, None);
+    pub(super) fn record_send(&mut self, link: Link, what: String, is_heartbeat: bool) -> Index {
+        let purpose = if is_heartbeat { MessagePurpose::Beat } else { MessagePurpose::Changes };
+        let message = self.scribe.record_send(link, MessageSummary { what, cargo: purpose, items: Vec::new() }, None);
         self.current_event().into_iter().for_each(|handled| handled.sent.push(message));
         message
     }
 
-    pub(super) fn writing(&mut self, node: usize, description: Option<String>) -> Index {
+    pub(super) fn record_write(&mut self, node: usize, description: Option<String>) -> Index {
         let effect = format!("writes {}", description.as_deref().unwrap_or("to its disk"));
         self.current_event().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
         let what = description.unwrap_or_else(|| format!("the state {}", self.occasion.0));
@@ -194,14 +205,20 @@ impl Log {
         self.outage_entry(write.node, HistoryEvent::Noted { what, weight: Severity::Alarm });
     }
 
-    pub(super) fn called(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Index {
+    pub(super) fn record_request(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Index {
         let input = serde_json::to_value(call).unwrap_or_else(|_| Value::String(format!("{call:?}")));
         self.details.begin_operation(node, self.scribe.moment(), input)
     }
 
-    pub(super) fn responded(&mut self, operation: Index, call: &impl Debug, answer: &impl Debug, output: Value) {
+    pub(super) fn record_response(
+        &mut self,
+        operation: Index,
+        call: &impl Debug,
+        response: &impl Debug,
+        output: Value,
+    ) {
         self.details.end_operation(operation, self.scribe.moment(), output);
-        let effect = format!("answers {call:?} with {}", shortened(&format!("{answer:?}"), MAX_VALUE));
+        let effect = format!("answers {call:?} with {}", truncate_text(&format!("{response:?}"), MAX_VALUE));
         if let Some(handled) = self.current_event() {
             handled.effects.push(effect);
             handled.has_responded = true;
@@ -210,7 +227,7 @@ impl Log {
 }
 
 /// The differences between two sets of fields, as in `term 1 → 2, vote none → n1`.
-fn changes(before: &Fields, after: &Fields) -> Option<String> {
+fn describe_changes(before: &Fields, after: &Fields) -> Option<String> {
     let value =
         |fields: &Fields, name: &str| fields.iter().find(|field| field.0 == name).map(|field| field.1.clone());
     let removed = before.iter().filter(|(name, _)| value(after, name).is_none());
@@ -229,10 +246,10 @@ fn differing_parts(old: &str, new: &str) -> [String; 2] {
     let skipped = if is_long { common.saturating_sub(MAX_VALUE / 4) } else { 0 };
     let prefix = if skipped > 0 { "…" } else { "" };
     [old, new]
-        .map(|text| format!("{prefix}{}", shortened(&text.chars().skip(skipped).collect::<String>(), MAX_VALUE)))
+        .map(|text| format!("{prefix}{}", truncate_text(&text.chars().skip(skipped).collect::<String>(), MAX_VALUE)))
 }
 
-pub(in crate::cluster) fn shortened(text: &str, max: usize) -> String {
+pub(in crate::cluster) fn truncate_text(text: &str, max: usize) -> String {
     match text.char_indices().nth(max) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),

@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{Arguments, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-pub(super) use log::{HandledEvent, Log, Outage, shortened};
+pub(super) use log::{HandledEvent, Outage, RunRecorder, truncate_text};
 
-use super::simulation::Rules;
+use super::simulation::SimulationKind;
 use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
 use crate::event_queue::EventQueue;
 use crate::failure::Failure;
@@ -23,18 +23,18 @@ use crate::faults::{Clock, Link, LinkFaults, Pause};
 use crate::history::{HistoryEvent, Index};
 use crate::rng::KeyedRng;
 use crate::search::Exploration;
-use crate::world::{Counts, Reseed, Step, Verdict};
+use crate::world::{Reseed, TraceStep, Verdict, WorkCounts};
 
 /// Keys that keep the random draws for different purposes independent of each other.
-const LINK: u64 = 10;
-const DISK: u64 = 11;
-const CRASH: u64 = 12;
-const BOOT: u64 = 13;
-const PROBE: u64 = 14;
+const LINK_KEY: u64 = 10;
+const DISK_KEY: u64 = 11;
+const CRASH_KEY: u64 = 12;
+const BOOT_KEY: u64 = 13;
+const PROBE_KEY: u64 = 14;
 
 /// What a run records besides its verdict.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Record {
+pub(super) enum RecordingMode {
     Nothing,
     History,
     Trace,
@@ -44,7 +44,7 @@ pub(super) enum Record {
 /// The results of a run.
 pub(super) struct RunResult {
     pub verdict: Verdict,
-    pub log: Option<Log>,
+    pub log: Option<RunRecorder>,
     pub exploration: Option<Exploration>,
 }
 
@@ -53,22 +53,22 @@ enum ScheduledEvent<M: Machine> {
     Step(usize),
     Start(usize),
     Timer { node: usize, incarnation: u32 },
-    Arrival { to: usize, input: Input<M> },
+    Arrival { to: usize, input: MachineInput<M> },
     Commit { node: usize, incarnation: u32, number: u64 },
     FaultEnd(steps::FaultEnd),
 }
 
 /// An event on its way to a machine.
-struct Input<M: Machine> {
+struct MachineInput<M: Machine> {
     /// `None` is a failed write.
     event: Option<Event<M>>,
-    origin: Origin,
+    origin: InputOrigin,
 }
 
 /// Where an input comes from.
 #[derive(Clone, Copy, Default)]
-struct Origin {
-    /// The handled event that caused it, as an index into [`Log::handled`].
+struct InputOrigin {
+    /// The handled event that caused it, as an index into [`RunRecorder::end_event`].
     cause: Option<usize>,
     /// The message in the history.
     message: Option<Index>,
@@ -88,9 +88,9 @@ struct Node<M: Machine> {
     /// The reading of the frozen clock, and the end of the longest freeze.
     frozen: Option<(u64, u64)>,
     drift_ppm: i64,
-    pause: Pause<Input<M>>,
+    pause: Pause<MachineInput<M>>,
     /// The inputs that the machine handles next.
-    inbox: VecDeque<Input<M>>,
+    inbox: VecDeque<MachineInput<M>>,
     /// The crashes that wait for an event, each with the index of its step and its length.
     armed: Vec<(Trigger, usize, u64)>,
     /// The last millisecond in which the node handled an event, and how many more events it handled then.
@@ -136,12 +136,12 @@ struct Run<'a, S: System> {
     backlog: u64,
     check: Box<dyn Check<S::Machine>>,
     failure: Option<Failure>,
-    counts: Counts,
+    counts: WorkCounts,
     trace: blake3::Hasher,
     /// The buffer for one line of the trace.
     line: String,
-    steps: Option<Vec<Step>>,
-    log: Option<Log>,
+    steps: Option<Vec<TraceStep>>,
+    log: Option<RunRecorder>,
     coverage: Option<coverage::Coverage>,
 }
 
@@ -149,17 +149,17 @@ struct Run<'a, S: System> {
 pub(super) fn run<S: System>(
     world: &Simulation<S>,
     plan: &Schedule<CallOf<S>>,
-    record: Record,
+    record: RecordingMode,
     reseed: Option<Reseed>,
 ) -> RunResult {
     let mut run = Run::new(world, plan, record, reseed);
-    let played = catch_unwind(AssertUnwindSafe(|| run.play()));
+    let played = catch_unwind(AssertUnwindSafe(|| run.run_to_end()));
     let converged_ms = played.unwrap_or_else(|panic| {
         run.fail("panic", None, panic_message(&*panic));
         None
     });
     if let Some(Failure { check, node, what, .. }) = run.failure.clone() {
-        run.note(node, || HistoryEvent::Failed { check, what });
+        run.record_event(node, || HistoryEvent::Failed { check, what });
     }
     let verdict = Verdict {
         trace: *run.trace.finalize().as_bytes(),
@@ -179,7 +179,12 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
 }
 
 impl<'a, S: System> Run<'a, S> {
-    fn new(world: &'a Simulation<S>, plan: &'a Schedule<CallOf<S>>, record: Record, reseed: Option<Reseed>) -> Self {
+    fn new(
+        world: &'a Simulation<S>,
+        plan: &'a Schedule<CallOf<S>>,
+        record: RecordingMode,
+        reseed: Option<Reseed>,
+    ) -> Self {
         let node = |_| Node {
             incarnation: 0,
             started_ms: 0,
@@ -197,7 +202,7 @@ impl<'a, S: System> Run<'a, S> {
         Run {
             world,
             plan,
-            rng: KeyedRng::of(plan.seed, 2),
+            rng: KeyedRng::new(plan.seed, 2),
             reseed,
             at_ms: 0,
             is_healed: false,
@@ -213,40 +218,40 @@ impl<'a, S: System> Run<'a, S> {
             backlog: 0,
             check: world.system.check(),
             failure: None,
-            counts: Counts::default(),
+            counts: WorkCounts::default(),
             trace: blake3::Hasher::new(),
             line: String::new(),
-            steps: (record == Record::Trace).then(Vec::new),
-            log: (record == Record::History).then(|| Log::new(plan.nodes.clone())),
-            coverage: (record == Record::Coverage).then(|| coverage::Coverage::new(plan.nodes.len())),
+            steps: (record == RecordingMode::Trace).then(Vec::new),
+            log: (record == RecordingMode::History).then(|| RunRecorder::new(plan.nodes.clone())),
+            coverage: (record == RecordingMode::Coverage).then(|| coverage::Coverage::new(plan.nodes.len())),
         }
     }
 
     /// Plays the plan to its end. Returns the time that the nodes took to converge after the last fault, if they did.
-    fn play(&mut self) -> Option<u64> {
+    fn run_to_end(&mut self) -> Option<u64> {
         (0..self.nodes.len()).for_each(|node| self.agenda.insert(0, ScheduledEvent::Start(node)));
         for (index, step) in self.plan.steps.iter().enumerate() {
             self.agenda.insert(step.at.ms(), ScheduledEvent::Step(index));
         }
         self.run_until(self.plan.heal_ms())?;
-        self.heal();
-        self.recover()
+        self.heal_all_faults();
+        self.check_recovery()
     }
 
     /// Runs all events up to this time. Returns `None` once something has failed.
     fn run_until(&mut self, end_ms: u64) -> Option<()> {
         while self.failure.is_none() && self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
             let (at_ms, due) = self.agenda.pop()?;
-            self.advance(at_ms);
+            self.advance_time(at_ms);
             self.apply_reseed();
             self.dispatch(due);
         }
         if self.failure.is_some() {
             return None;
         }
-        self.advance(end_ms);
+        self.advance_time(end_ms);
         // The basic world reseeds only before a queued event, which the heal is not.
-        if self.world.rules == Rules::Full {
+        if self.world.rules == SimulationKind::Full {
             self.apply_reseed();
         }
         Some(())
@@ -258,7 +263,7 @@ impl<'a, S: System> Run<'a, S> {
         }
     }
 
-    fn advance(&mut self, at_ms: u64) {
+    fn advance_time(&mut self, at_ms: u64) {
         if at_ms != self.at_ms {
             self.burst.clear();
         }
@@ -270,16 +275,19 @@ impl<'a, S: System> Run<'a, S> {
 
     fn dispatch(&mut self, due: ScheduledEvent<S::Machine>) {
         match due {
-            ScheduledEvent::Step(index) => self.perform(index),
+            ScheduledEvent::Step(index) => self.perform_step(index),
             ScheduledEvent::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
             ScheduledEvent::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
-                self.deliver(node, [Input { event: Some(Event::Tick), origin: Origin::default() }]);
+                self.deliver_inputs(
+                    node,
+                    [MachineInput { event: Some(Event::Tick), origin: InputOrigin::default() }],
+                );
             }
             ScheduledEvent::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
                 self.finish_commit(node, number);
             }
             ScheduledEvent::Start(_) | ScheduledEvent::Timer { .. } | ScheduledEvent::Commit { .. } => {}
-            ScheduledEvent::Arrival { to, input } => self.arrive(to, input),
+            ScheduledEvent::Arrival { to, input } => self.receive_message(to, input),
             ScheduledEvent::FaultEnd(end) => self.end_fault(end),
         }
     }
@@ -291,19 +299,19 @@ impl<'a, S: System> Run<'a, S> {
     }
 
     /// Adds what a node did to the trace.
-    fn trace(&mut self, node: usize, what: Arguments<'_>) {
+    fn add_to_trace(&mut self, node: usize, what: Arguments<'_>) {
         self.line.clear();
         // Only a faulty `Debug` implementation can fail here, and it fails in every run alike.
         write!(self.line, "{:>4}.{:03} n{} {what}", self.at_ms / 1000, self.at_ms % 1000, node + 1).ok();
         self.trace.update(self.line.as_bytes());
         if let Some(steps) = &mut self.steps {
-            steps.push(Step { what: self.line.clone(), hash: *self.trace.finalize().as_bytes() });
+            steps.push(TraceStep { what: self.line.clone(), hash: *self.trace.finalize().as_bytes() });
         }
     }
 
     /// Adds an entry to the history, if there is one.
-    fn note(&mut self, node: Option<usize>, kind: impl FnOnce() -> HistoryEvent) -> Option<Index> {
-        Some(self.log.as_mut()?.scribe.entry(node, kind(), Vec::new()))
+    fn record_event(&mut self, node: Option<usize>, kind: impl FnOnce() -> HistoryEvent) -> Option<Index> {
+        Some(self.log.as_mut()?.scribe.record(node, kind(), Vec::new()))
     }
 
     fn fail(&mut self, check: &'static str, node: Option<usize>, what: String) {

@@ -1,7 +1,7 @@
 //! The network: messages are delayed, lost, duplicated, and dropped at cut links.
 
-use super::{Input, LINK, Log, Origin, Run, ScheduledEvent};
-use crate::cluster::simulation::Rules;
+use super::{InputOrigin, LINK_KEY, MachineInput, Run, RunRecorder, ScheduledEvent};
+use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Event, Machine, System};
 use crate::faults::{Link, MessageRates};
 use crate::history::LossReason;
@@ -21,29 +21,30 @@ impl<S: System> Run<'_, S> {
         }
         self.sent += 1;
         let text = S::Machine::describe_message(&message);
-        self.trace(from, format_args!("sends n{} {text}", to + 1));
-        let mut origin = Origin { kind: self.cover_send(from, &text), ..Origin::default() };
+        self.add_to_trace(from, format_args!("sends n{} {text}", to + 1));
+        let mut origin = InputOrigin { kind: self.cover_send(from, &text), ..InputOrigin::default() };
         if let Some(log) = &mut self.log {
             origin.cause = log.current;
-            origin.message = Some(log.sent((from, to), text, S::Machine::is_heartbeat(&message)));
+            origin.message = Some(log.record_send((from, to), text, S::Machine::is_heartbeat(&message)));
         }
         let delays = match self.world.rules {
-            Rules::Basic => self.basic_delays((from, to)),
-            Rules::Full => self.delays((from, to)),
+            SimulationKind::Basic => self.basic_delays((from, to)),
+            SimulationKind::Full => self.generate_delays((from, to)),
         };
-        let Some(first_ms) = delays.first_ms else { return self.lose(origin, LossReason::Weather) };
+        let Some(first_ms) = delays.first_ms else { return self.record_loss(origin, LossReason::Weather) };
         if let Some(duplicate_ms) = delays.duplicate_ms {
-            let copy = self.log.as_mut().zip(origin.message).map(|(log, first)| log.scribe.duplicate(first, to));
+            let copy =
+                self.log.as_mut().zip(origin.message).map(|(log, first)| log.scribe.record_duplicate(first, to));
             let event = Some(Event::Message { from, message: message.clone() });
-            let input = Input { event, origin: Origin { message: copy, ..origin } };
+            let input = MachineInput { event, origin: InputOrigin { message: copy, ..origin } };
             self.agenda.insert(self.at_ms + duplicate_ms, ScheduledEvent::Arrival { to, input });
         }
-        let input = Input { event: Some(Event::Message { from, message }), origin };
+        let input = MachineInput { event: Some(Event::Message { from, message }), origin };
         self.agenda.insert(self.at_ms + first_ms, ScheduledEvent::Arrival { to, input });
     }
 
     /// Draws the delays of a message from its link, its time, and its position among the link's messages at that time.
-    fn delays(&mut self, (from, to): Link) -> Delays {
+    fn generate_delays(&mut self, (from, to): Link) -> Delays {
         let conditions = self.plan.conditions;
         let rates = MessageRates {
             latency_ms: (1, conditions.latency.ms()),
@@ -52,33 +53,33 @@ impl<S: System> Run<'_, S> {
             loss_permille: conditions.lost,
             duplicate_permille: conditions.twice,
         };
-        let rng = self.rng_at(LINK, from).at(to as u64);
+        let rng = self.rng_at(LINK_KEY, from).at(to as u64);
         let position = self.burst.entry((from, to)).or_default();
         *position += 1;
-        let delivery = if self.is_healed { rates.healed() } else { rates }.draw(rng.at(*position));
+        let delivery = if self.is_healed { rates.without_faults() } else { rates }.generate(rng.at(*position));
         Delays {
             first_ms: (!delivery.lost).then_some(delivery.delay_ms),
             duplicate_ms: delivery.duplicate_after_ms.map(|after_ms| delivery.delay_ms + after_ms),
         }
     }
 
-    pub(super) fn arrive(&mut self, to: usize, input: Input<S::Machine>) {
-        if matches!(input.event, Some(Event::Message { from, .. }) if self.cut.has((from, to))) {
-            return self.lose(input.origin, LossReason::Cut);
+    pub(super) fn receive_message(&mut self, to: usize, input: MachineInput<S::Machine>) {
+        if matches!(input.event, Some(Event::Message { from, .. }) if self.cut.has_fault((from, to))) {
+            return self.record_loss(input.origin, LossReason::Cut);
         }
         if self.machines[to].is_none() {
-            return self.lose(input.origin, LossReason::Down);
+            return self.record_loss(input.origin, LossReason::Down);
         }
         self.counts.delivered += 1;
-        if let Some((Log { scribe, .. }, message)) = self.log.as_mut().zip(input.origin.message) {
-            scribe.arrived(message);
+        if let Some((RunRecorder { scribe, .. }, message)) = self.log.as_mut().zip(input.origin.message) {
+            scribe.record_arrival(message);
         }
-        self.deliver(to, [input]);
+        self.deliver_inputs(to, [input]);
     }
 
-    fn lose(&mut self, origin: Origin, loss: LossReason) {
+    fn record_loss(&mut self, origin: InputOrigin, loss: LossReason) {
         if let Some((log, message)) = self.log.as_mut().zip(origin.message) {
-            log.scribe.lost(message, loss);
+            log.scribe.record_loss(message, loss);
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{BOOT, Input, Origin, PendingCall, Run, ScheduledEvent, panic_message};
-use crate::cluster::simulation::Rules;
+use super::{BOOT_KEY, InputOrigin, MachineInput, PendingCall, Run, ScheduledEvent, panic_message};
+use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Trigger};
 use crate::history::{HistoryEvent, Index};
 
@@ -19,27 +19,27 @@ impl<S: System> Run<'_, S> {
             return;
         }
         let (place, disk) = ((node, self.nodes.len()), self.nodes[node].disk.store.data.clone());
-        let system = self.world.system.seeded(self.rng_at(BOOT, node).word());
+        let system = self.world.system.seeded(self.rng_at(BOOT_KEY, node).to_u64());
         let machine = match catch_unwind(AssertUnwindSafe(|| system.begin(place, disk, self.world.bug))) {
             Ok(machine) => machine,
-            Err(panic) => return self.panicked(node, &*panic),
+            Err(panic) => return self.report_panic(node, &*panic),
         };
         let state = &mut self.nodes[node];
         state.incarnation += 1;
         state.started_ms = self.at_ms;
         let is_replaced = std::mem::take(&mut state.disk.is_replaced);
         if let Some(log) = &mut self.log {
-            log.started(node, &machine, is_replaced);
+            log.record_start(node, &machine, is_replaced);
         }
         self.machines[node] = Some(machine);
-        self.deliver(node, [Input { event: Some(Event::Begins), origin: Origin::default() }]);
+        self.deliver_inputs(node, [MachineInput { event: Some(Event::Begins), origin: InputOrigin::default() }]);
     }
 
     /// Kills the process because of the step with this index, and schedules its restart.
     pub(super) fn crash(&mut self, node: usize, step: usize, lasts_ms: u64) {
         if self.machines[node].take().is_some() {
             if let Some(log) = &mut self.log {
-                log.crashed(node, step);
+                log.record_crash(node, step);
             }
             self.crash_disk(node);
             let state = &mut self.nodes[node];
@@ -48,14 +48,14 @@ impl<S: System> Run<'_, S> {
             state.inbox.clear();
         }
         let (state, end_ms) = (&mut self.nodes[node], self.at_ms + lasts_ms);
-        if self.world.rules == Rules::Full {
+        if self.world.rules == SimulationKind::Full {
             state.down_until_ms = state.down_until_ms.max(end_ms);
         }
         self.agenda.insert(end_ms, ScheduledEvent::Start(node));
     }
 
     /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
-    pub(super) fn call(&mut self, node: usize, call: CallOf<S>, entry: Option<Index>, is_probe: bool) {
+    pub(super) fn send_request(&mut self, node: usize, call: CallOf<S>, entry: Option<Index>, is_probe: bool) {
         self.counts.calls += 1;
         if self.machines[node].is_none() {
             return;
@@ -63,28 +63,31 @@ impl<S: System> Run<'_, S> {
         let number = self.counts.calls;
         let request = Request { number, node, at_ms: self.at_ms, call: call.clone() };
         self.check.on_request(&request);
-        let recorded = entry.zip(self.log.as_mut().map(|log| log.called(node, &call)));
+        let recorded = entry.zip(self.log.as_mut().map(|log| log.record_request(node, &call)));
         self.open.insert(number, PendingCall { request, is_probe, recorded });
-        self.deliver(node, [Input { event: Some(Event::Call { number, call }), origin: Origin::default() }]);
+        self.deliver_inputs(
+            node,
+            [MachineInput { event: Some(Event::Call { number, call }), origin: InputOrigin::default() }],
+        );
     }
 
     /// Passes inputs to a machine in order, or queues them while it is paused.
-    pub(super) fn deliver(&mut self, node: usize, inputs: impl IntoIterator<Item = Input<S::Machine>>) {
+    pub(super) fn deliver_inputs(&mut self, node: usize, inputs: impl IntoIterator<Item = MachineInput<S::Machine>>) {
         let state = &mut self.nodes[node];
-        state.inbox.extend(inputs.into_iter().filter_map(|input| state.pause.admit(input)));
+        state.inbox.extend(inputs.into_iter().filter_map(|input| state.pause.queue_if_paused(input)));
         while let Some(input) = self.nodes[node].inbox.pop_front().filter(|_| self.failure.is_none()) {
-            self.handle(node, input);
+            self.handle_input(node, input);
         }
     }
 
     /// Continues a paused process with the inputs that have queued up.
-    pub(super) fn resume(&mut self, node: usize, queued: Vec<Input<S::Machine>>) {
+    pub(super) fn resume(&mut self, node: usize, queued: Vec<MachineInput<S::Machine>>) {
         self.backlog += queued.len() as u64;
-        self.note(Some(node), || HistoryEvent::Resumed);
-        self.deliver(node, queued);
+        self.record_event(Some(node), || HistoryEvent::Resumed);
+        self.deliver_inputs(node, queued);
     }
 
-    fn handle(&mut self, node: usize, Input { event, origin }: Input<S::Machine>) {
+    fn handle_input(&mut self, node: usize, MachineInput { event, origin }: MachineInput<S::Machine>) {
         let state = &mut self.nodes[node];
         let Some(machine) = self.machines[node].as_mut() else { return };
         state.busy = (self.at_ms, if state.busy.0 == self.at_ms { state.busy.1 + 1 } else { 0 });
@@ -100,7 +103,7 @@ impl<S: System> Run<'_, S> {
         let now_ms = state.now_ms(self.at_ms);
         let (kind, is_written) = (event.as_ref().map(std::mem::discriminant), matches!(event, Some(Event::Written)));
         if let Some(log) = &mut self.log {
-            log.handling(node, event.as_ref(), origin);
+            log.begin_event(node, event.as_ref(), origin);
         }
         let effects = catch_unwind(AssertUnwindSafe(|| match event {
             Some(event) => Some(machine.handle(now_ms, event)),
@@ -109,17 +112,17 @@ impl<S: System> Run<'_, S> {
         let effects = match effects {
             Ok(Some(effects)) => effects,
             Ok(None) => return self.exit_on_write_error(node),
-            Err(panic) => return self.panicked(node, &*panic),
+            Err(panic) => return self.report_panic(node, &*panic),
         };
         if kind.is_none() {
             state.disk.reopen();
         }
         if let Some(log) = &mut self.log {
-            log.handled(node, machine);
+            log.end_event(node, machine);
         }
         let crash = state.armed.iter().position(|(trigger, ..)| is_triggered(*trigger, is_written, &effects));
         effects.into_iter().for_each(|effect| self.apply_effect(node, effect));
-        self.cover(node, (kind, origin.kind));
+        self.cover_event(node, (kind, origin.kind));
         self.check_invariants(node);
         if let Some(index) = crash.filter(|_| self.failure.is_none()) {
             let (_, step, lasts_ms) = self.nodes[node].armed.remove(index);
@@ -127,8 +130,8 @@ impl<S: System> Run<'_, S> {
         }
     }
 
-    fn panicked(&mut self, node: usize, panic: &(dyn std::any::Any + Send)) {
-        self.fail("panic", (self.world.rules == Rules::Full).then_some(node), panic_message(panic));
+    fn report_panic(&mut self, node: usize, panic: &(dyn std::any::Any + Send)) {
+        self.fail("panic", (self.world.rules == SimulationKind::Full).then_some(node), panic_message(panic));
     }
 
     fn check_invariants(&mut self, node: usize) {
@@ -154,30 +157,30 @@ impl<S: System> Run<'_, S> {
                 self.agenda.insert(self.timer_ms(node, at_ms), ScheduledEvent::Timer { node, incarnation });
             }
             Effect::Write(data) => self.write(node, data),
-            Effect::Answer { number, answer } => self.answer(node, number, &answer),
+            Effect::Answer { number, answer } => self.handle_response(node, number, &answer),
         }
     }
 
     /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
     fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
         let state = &self.nodes[node];
-        if self.world.rules == Rules::Basic {
+        if self.world.rules == SimulationKind::Basic {
             return self.basic_timer_ms(node, reading_ms);
         }
         match state.frozen {
             Some((now_ms, _)) => self.at_ms.saturating_add(reading_ms.saturating_sub(now_ms)),
-            None => state.clock.time_of(reading_ms, self.at_ms).unwrap_or(u64::MAX),
+            None => state.clock.time_of_reading(reading_ms, self.at_ms).unwrap_or(u64::MAX),
         }
     }
 
-    fn answer(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
-        self.trace(node, format_args!("answers {answer:?}"));
+    fn handle_response(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
+        self.add_to_trace(node, format_args!("answers {answer:?}"));
         self.cover_effect("response");
         let Some(PendingCall { request, is_probe, recorded }) = self.open.remove(&number) else { return };
         if let Some((log, (entry, operation))) = self.log.as_mut().zip(recorded) {
             let what = format!("{:?}: {answer:?}", request.call);
-            log.responded(operation, &request.call, answer, S::Machine::export_answer(answer));
-            log.scribe.entry(Some(node), HistoryEvent::Answer { what, step: Some(entry) }, Vec::new());
+            log.record_response(operation, &request.call, answer, S::Machine::export_answer(answer));
+            log.scribe.record(Some(node), HistoryEvent::Answer { what, step: Some(entry) }, Vec::new());
         }
         if is_probe {
             self.nodes[request.node].has_answered_probe = true;

@@ -1,7 +1,7 @@
 //! The liveness phase after all faults have ended: convergence, probes, and the final check.
 
-use super::{PROBE, Run};
-use crate::cluster::simulation::Rules;
+use super::{PROBE_KEY, Run};
+use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Machine, System};
 use crate::history::{HistoryEvent, Severity};
 
@@ -17,14 +17,14 @@ type StateOf<S> = <<S as System>::Machine as Machine>::State;
 
 impl<S: System> Run<'_, S> {
     /// Requires the cluster to recover. Returns the time that the nodes took to converge, if they did.
-    pub(super) fn recover(&mut self) -> Option<u64> {
-        if self.world.rules == Rules::Basic {
+    pub(super) fn check_recovery(&mut self) -> Option<u64> {
+        if self.world.rules == SimulationKind::Basic {
             return self.await_final_state(0, None);
         }
         let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
         let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()? - healed_ms) } else { None };
         if let Some(after_ms) = idle_ms {
-            self.note(None, || HistoryEvent::Converged { after_ms });
+            self.record_event(None, || HistoryEvent::Converged { after_ms });
         }
         self.await_responses()?;
         self.await_final_state(liveness.stable_for.ms(), idle_ms)
@@ -82,13 +82,13 @@ impl<S: System> Run<'_, S> {
             if self.nodes[node].has_answered_probe && self.has_successful_probe || self.failure.is_some() {
                 continue;
             }
-            let Some(call) = self.world.system.probe(self.rng_at(PROBE, node)) else { return false };
-            let entry = self.note(Some(node), || HistoryEvent::Step {
+            let Some(call) = self.world.system.probe(self.rng_at(PROBE_KEY, node)) else { return false };
+            let entry = self.record_event(Some(node), || HistoryEvent::Step {
                 title: format!("{call:?}"),
                 fault: false,
                 asked: true,
             });
-            self.call(node, call, entry, true);
+            self.send_request(node, call, entry, true);
         }
         true
     }
@@ -117,7 +117,7 @@ impl<S: System> Run<'_, S> {
             }
             let agreed_ms = if stable_ms == 0 { self.at_ms } else { since_ms };
             let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_ms());
-            self.note(None, || match converged_ms {
+            self.record_event(None, || match converged_ms {
                 Some(_) => {
                     HistoryEvent::Noted { what: "the nodes agree on the final state".into(), weight: Severity::News }
                 }
@@ -135,7 +135,7 @@ impl<S: System> Run<'_, S> {
         }
         if let Some((_, what, after_ms)) = rejected {
             // The released trace of such a run ends at the first rejection.
-            if let Some((trace, lines)) = first_trace.filter(|_| self.world.rules == Rules::Basic) {
+            if let Some((trace, lines)) = first_trace.filter(|_| self.world.rules == SimulationKind::Basic) {
                 self.trace = trace;
                 self.steps.iter_mut().for_each(|steps| steps.truncate(lines));
             }
@@ -158,7 +158,7 @@ impl<S: System> Run<'_, S> {
     fn has_settled(&self, at_ms: u64) -> bool {
         let durable_ms = at_ms + 2 * self.plan.conditions.commit.ms().max(1);
         let is_idle = || self.nodes.iter().all(|node| node.disk.is_idle());
-        self.at_ms >= at_ms && is_idle() || self.world.rules == Rules::Full && self.at_ms >= durable_ms
+        self.at_ms >= at_ms && is_idle() || self.world.rules == SimulationKind::Full && self.at_ms >= durable_ms
     }
 
     fn report_unanswered(&mut self) -> Option<()> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Run, ScheduledEvent};
-use crate::cluster::simulation::Rules;
+use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Action, CallOf, System};
 use crate::faults::{self, Clock, Link};
 use crate::history::{HistoryEvent, Index, Severity};
@@ -11,7 +11,7 @@ use crate::report::skipped;
 use crate::span::Span;
 
 /// Each node has one backup.
-const BACKUP: &str = "latest";
+const BACKUP_NAME: &str = "latest";
 
 /// The end of a fault.
 pub(super) enum FaultEnd {
@@ -22,7 +22,7 @@ pub(super) enum FaultEnd {
 }
 
 impl<S: System> Run<'_, S> {
-    pub(super) fn perform(&mut self, index: usize) {
+    pub(super) fn perform_step(&mut self, index: usize) {
         let (plan, step) = (self.plan, &self.plan.steps[index]);
         let node = step.on.as_ref().and_then(|name| plan.index_of(name));
         let (fault, asked) = (step.action.is_fault(), matches!(step.action, Action::Call(_)));
@@ -30,7 +30,7 @@ impl<S: System> Run<'_, S> {
             return;
         }
         self.counts.faults += u64::from(fault);
-        let entry = self.note(node, || HistoryEvent::Step { title: step.action.to_string(), fault, asked });
+        let entry = self.record_event(node, || HistoryEvent::Step { title: step.action.to_string(), fault, asked });
         if let Some((log, entry)) = self.log.as_mut().zip(entry) {
             log.steps.insert(index, entry);
         }
@@ -41,41 +41,44 @@ impl<S: System> Run<'_, S> {
                 let grouped: BTreeSet<&usize> = groups.iter().flatten().collect();
                 let mut links = faults::partition(&groups, self.nodes.len());
                 links.retain(|(from, to)| grouped.contains(from) && grouped.contains(to));
-                self.cut(links, *lasts);
+                self.cut_links(links, *lasts);
             }
             (Action::OneWay { from, to, lasts }, _) => {
-                self.cut(faults::one_way(&indices(from), &indices(to)), *lasts)
+                self.cut_links(faults::one_way(&indices(from), &indices(to)), *lasts)
             }
-            (action, Some(node)) => self.perform_on(node, action, index, entry),
+            (action, Some(node)) => self.perform_on_node(node, action, index, entry),
             (_, None) => {}
         }
     }
 
-    fn perform_on(&mut self, node: usize, action: &Action<CallOf<S>>, index: usize, entry: Option<Index>) {
+    fn perform_on_node(&mut self, node: usize, action: &Action<CallOf<S>>, index: usize, entry: Option<Index>) {
         let (at_ms, state) = (self.at_ms, &mut self.nodes[node]);
         match action {
-            Action::Call(call) => self.call(node, call.clone(), entry, false),
+            Action::Call(call) => self.send_request(node, call.clone(), entry, false),
             Action::Crash(lasts) => self.crash(node, index, lasts.ms()),
             Action::CrashAfter { next, lasts } => state.armed.push((*next, index, lasts.ms())),
-            Action::Pause(_) if self.machines[node].is_none() => self.skip(node, action, entry, "the node is down"),
+            Action::Pause(_) if self.machines[node].is_none() => {
+                self.skip_step(node, action, entry, "the node is down")
+            }
             Action::Pause(lasts) => {
                 let (was_paused, number) = (state.pause.is_paused(), state.pause.begin());
                 self.end_after(*lasts, FaultEnd::Pause { node, number });
                 if !was_paused {
-                    self.note(Some(node), || HistoryEvent::Paused);
+                    self.record_event(Some(node), || HistoryEvent::Paused);
                 }
             }
             Action::Isolate(lasts) => {
                 let mut links = faults::isolate(node, self.nodes.len());
-                links.extend((self.world.rules == Rules::Basic).then_some((node, node)));
-                self.cut(links, *lasts);
+                links.extend((self.world.rules == SimulationKind::Basic).then_some((node, node)));
+                self.cut_links(links, *lasts);
             }
             Action::Clock(by) => {
                 // A clock that is set to a negative time would stand still at 0, and so would its timers.
-                let offset_ms = if self.world.rules == Rules::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
+                let offset_ms =
+                    if self.world.rules == SimulationKind::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
                 let ppm = state.drift_ppm;
                 self.set_clock(node, offset_ms, ppm);
-                self.note(Some(node), || HistoryEvent::Clock { offset_ms, jumped: true });
+                self.record_event(Some(node), || HistoryEvent::Clock { offset_ms, jumped: true });
             }
             Action::Drift(ppm) => self.set_clock(node, self.offset_ms(node), *ppm),
             Action::FreezeClock(lasts) => {
@@ -88,32 +91,34 @@ impl<S: System> Run<'_, S> {
                 self.end_after(*lasts, FaultEnd::SlowDisk { node, by_ms: by.ms() });
             }
             Action::FailWrites(lasts) => state.disk.failing = (index, state.disk.failing.1.max(at_ms + lasts.ms())),
-            Action::BackUp => state.disk.store.back_up(BACKUP),
-            Action::Restore(_) if !state.disk.store.has_backup(BACKUP) => self.skip(node, action, entry, "no backup"),
+            Action::BackUp => state.disk.store.back_up(BACKUP_NAME),
+            Action::Restore(_) if !state.disk.store.has_backup(BACKUP_NAME) => {
+                self.skip_step(node, action, entry, "no backup")
+            }
             Action::LoseDisk(lasts) | Action::Restore(lasts) => {
                 self.crash(node, index, lasts.ms());
                 let disk = &mut self.nodes[node].disk;
                 disk.is_replaced = true;
                 match action {
-                    Action::Restore(_) => drop(disk.store.restore(BACKUP)),
-                    _ => disk.store.lose(),
+                    Action::Restore(_) => drop(disk.store.restore(BACKUP_NAME)),
+                    _ => disk.store.wipe(),
                 }
             }
             Action::Partition { .. } | Action::OneWay { .. } => {}
         }
     }
 
-    fn skip(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Index>, reason: &str) {
+    fn skip_step(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Index>, reason: &str) {
         if let Some(step) = entry {
             let why = format!("{}{reason}", skipped::PREFIX);
-            self.note(Some(node), || HistoryEvent::Vain { what: action.to_string(), why, step });
+            self.record_event(Some(node), || HistoryEvent::Vain { what: action.to_string(), why, step });
         }
     }
 
-    fn cut(&mut self, links: Vec<Link>, lasts: Span) {
+    fn cut_links(&mut self, links: Vec<Link>, lasts: Span) {
         self.cut.add(&links);
         let between_nodes = || links.iter().copied().filter(|(from, to)| from != to).collect();
-        let number = self.log.as_mut().map_or(0, |log| log.scribe.cut(None, between_nodes()));
+        let number = self.log.as_mut().map_or(0, |log| log.scribe.record_cut(None, between_nodes()));
         self.end_after(lasts, FaultEnd::Cut { links, number });
     }
 
@@ -126,10 +131,10 @@ impl<S: System> Run<'_, S> {
         let state = &mut self.nodes[node];
         let drifted_ms = Clock::new(0, 0, drift_ppm).read(self.at_ms) as i64 - self.at_ms as i64;
         state.clock = match self.world.rules {
-            Rules::Basic => Clock::default(),
-            Rules::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
+            SimulationKind::Basic => Clock::default(),
+            SimulationKind::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
         };
-        state.clock.step(if self.world.rules == Rules::Basic { offset_ms } else { 0 });
+        state.clock.step(if self.world.rules == SimulationKind::Basic { offset_ms } else { 0 });
         state.drift_ppm = drift_ppm;
     }
 
@@ -144,7 +149,7 @@ impl<S: System> Run<'_, S> {
         match end {
             FaultEnd::Cut { links, number } => {
                 self.cut.remove(&links);
-                self.note(None, || HistoryEvent::Mended { cut: Some(number) });
+                self.record_event(None, || HistoryEvent::Mended { cut: Some(number) });
             }
             FaultEnd::Pause { node, number } => {
                 if let Some(queued) = self.nodes[node].pause.end(number) {
@@ -153,7 +158,7 @@ impl<S: System> Run<'_, S> {
             }
             FaultEnd::Freeze { node } => {
                 if self.nodes[node].frozen.take_if(|(_, end_ms)| *end_ms <= self.at_ms).is_some() {
-                    self.note(Some(node), || HistoryEvent::Noted {
+                    self.record_event(Some(node), || HistoryEvent::Noted {
                         what: "the clock runs again".into(),
                         weight: Severity::News,
                     });
@@ -167,14 +172,14 @@ impl<S: System> Run<'_, S> {
     }
 
     /// Ends all faults: every node runs, every link and disk works, and every clock is correct.
-    pub(super) fn heal(&mut self) {
+    pub(super) fn heal_all_faults(&mut self) {
         self.is_healed = true;
-        self.note(None, || HistoryEvent::Heal);
-        self.note(None, || HistoryEvent::Mended { cut: None });
+        self.record_event(None, || HistoryEvent::Heal);
+        self.record_event(None, || HistoryEvent::Mended { cut: None });
         self.cut.clear();
         for node in 0..self.nodes.len() {
             if self.nodes[node].now_ms(self.at_ms) != self.at_ms {
-                self.note(Some(node), || HistoryEvent::Clock { offset_ms: 0, jumped: false });
+                self.record_event(Some(node), || HistoryEvent::Clock { offset_ms: 0, jumped: false });
             }
             let state = &mut self.nodes[node];
             (state.clock, state.frozen, state.down_until_ms) = (Clock::default(), None, 0);

@@ -88,7 +88,7 @@ impl<C> Action<C> {
     }
 
     /// The groups of nodes that the action names.
-    pub(super) fn groups(&self) -> Vec<&Vec<String>> {
+    pub(super) fn node_groups(&self) -> Vec<&Vec<String>> {
         match self {
             Action::Partition { groups, .. } => groups.iter().collect(),
             Action::OneWay { from, to, .. } => vec![from, to],

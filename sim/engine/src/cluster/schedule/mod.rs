@@ -35,7 +35,7 @@ pub struct Schedule<C> {
     pub conditions: Conditions,
     /// The requests and faults.
     #[serde(default = "Vec::new", rename = "step", alias = "act", skip_serializing_if = "Vec::is_empty")]
-    pub steps: Vec<Scheduled<C>>,
+    pub steps: Vec<ScheduledStep<C>>,
 }
 
 /// The speed and the fault rates of network and disks. Rates are in thousandths.
@@ -48,18 +48,18 @@ pub struct Conditions {
     /// The maximum latency of a write.
     pub commit: Span,
     /// The rate of messages that are lost.
-    #[serde(deserialize_with = "validate::rate")]
+    #[serde(deserialize_with = "validate::deserialize_rate")]
     pub lost: u64,
     /// The rate of messages that are duplicated.
-    #[serde(deserialize_with = "validate::rate")]
+    #[serde(deserialize_with = "validate::deserialize_rate")]
     pub twice: u64,
     /// The rate of messages that are delayed by up to `slow_by`.
-    #[serde(deserialize_with = "validate::rate")]
+    #[serde(deserialize_with = "validate::deserialize_rate")]
     pub slow: u64,
     /// The maximum additional delay of a slow message.
     pub slow_by: Span,
     /// The rate of crashes that tear the first lost write; see [`Machine::tear_write`](super::Machine::tear_write).
-    #[serde(deserialize_with = "validate::rate")]
+    #[serde(deserialize_with = "validate::deserialize_rate")]
     pub torn: u64,
 }
 
@@ -67,7 +67,7 @@ pub struct Conditions {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
-pub struct Scheduled<C> {
+pub struct ScheduledStep<C> {
     /// The true time of the step.
     pub at: Span,
     /// The name of the node. A partition has none.
@@ -78,10 +78,10 @@ pub struct Scheduled<C> {
     pub action: Action<C>,
 }
 
-impl<C> Scheduled<C> {
+impl<C> ScheduledStep<C> {
     /// Creates a step, for tests that extend a plan in code.
-    pub fn new(at: Span, on: Option<&str>, action: Action<C>) -> Scheduled<C> {
-        Scheduled { at, on: on.map(str::to_owned), action }
+    pub fn new(at: Span, on: Option<&str>, action: Action<C>) -> ScheduledStep<C> {
+        ScheduledStep { at, on: on.map(str::to_owned), action }
     }
 }
 
@@ -93,7 +93,7 @@ impl Default for Conditions {
 
 impl From<FaultProfile> for Conditions {
     fn from(FaultProfile { latency, commit, lost, twice }: FaultProfile) -> Conditions {
-        Conditions { latency, commit, lost, twice, slow: 0, slow_by: Span::of_ms(1000), torn: 0 }
+        Conditions { latency, commit, lost, twice, slow: 0, slow_by: Span::from_ms(1000), torn: 0 }
     }
 }
 
@@ -124,7 +124,7 @@ impl<C: Clone> From<&Script<C>> for Schedule<C> {
                 ScriptAction::Cut(lasts) => Action::Isolate(*lasts),
                 ScriptAction::Clock(by) => Action::Clock(*by),
             };
-            Scheduled::new(act.at, Some(&act.on), action)
+            ScheduledStep::new(act.at, Some(&act.on), action)
         });
         Schedule {
             story: script.story.clone(),
@@ -203,7 +203,7 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Sch
             |plan| plan.conditions.torn = 0,
             |plan| plan.conditions.latency = Conditions::default().latency,
             |plan| plan.conditions.commit = Conditions::default().commit,
-            |plan| plan.until = plan.until.min(Span::of_ms(plan.after_steps_ms().max(1))),
+            |plan| plan.until = plan.until.min(Span::from_ms(plan.after_steps_ms().max(1))),
         ]
     }
 

@@ -1,11 +1,11 @@
-//! Finds the mistakes in a plan that its syntax allows.
+//! Validates a parsed plan.
 
 use std::collections::BTreeSet;
 
 use serde::de::Error as _;
 use serde::{Deserialize as _, Deserializer};
 
-use super::{Action, Schedule, Scheduled};
+use super::{Action, Schedule, ScheduledStep};
 
 /// The maximum number of nodes in a plan.
 pub(in crate::cluster) const MAX_NODES: usize = 1000;
@@ -20,7 +20,7 @@ impl<C> Schedule<C> {
         if self.nodes.len() > MAX_NODES {
             return Err(format!("a plan may have at most {MAX_NODES} nodes, and this one has {}", self.nodes.len()));
         }
-        if let Some(name) = repeated(self.nodes.iter()) {
+        if let Some(name) = first_duplicate(self.nodes.iter()) {
             return Err(format!("`nodes` lists {name:?} twice; give each node its own name"));
         }
         for (index, step) in self.steps.iter().enumerate() {
@@ -29,16 +29,16 @@ impl<C> Schedule<C> {
         Ok(())
     }
 
-    fn validate_step(&self, step: &Scheduled<C>) -> Result<(), String> {
+    fn validate_step(&self, step: &ScheduledStep<C>) -> Result<(), String> {
         if step.at > self.until {
             return Err(format!("all faults end earlier, at until = \"{}\"; increase `until`", self.until));
         }
-        let groups = step.action.groups();
+        let groups = step.action.node_groups();
         let grouped = || groups.iter().copied().flatten();
         if let Some(name) = step.on.iter().chain(grouped()).find(|name| self.index_of(name).is_none()) {
             return Err(format!("unknown node {name:?}; the nodes are {}", self.nodes.join(", ")));
         }
-        if let Some(name) = repeated(grouped()) {
+        if let Some(name) = first_duplicate(grouped()) {
             return Err(format!("the step lists {name:?} twice; a node can be on only one side"));
         }
         match (&step.on, step.action.is_between_nodes()) {
@@ -57,13 +57,13 @@ impl<C> Schedule<C> {
     }
 }
 
-fn repeated<'a>(mut names: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+fn first_duplicate<'a>(mut names: impl Iterator<Item = &'a String>) -> Option<&'a String> {
     let mut seen = BTreeSet::new();
     names.find(|name| !seen.insert(*name))
 }
 
 /// Reads a rate in thousandths.
-pub(super) fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+pub(super) fn deserialize_rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     let rate = u64::deserialize(deserializer).ok().filter(|rate| *rate <= 1000);
     rate.ok_or_else(|| D::Error::custom("expected a rate in thousandths, from 0 to 1000; write 100 for 10%"))
 }

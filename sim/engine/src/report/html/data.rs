@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::events::{Sequence, sequence};
+use super::events::{EventSequence, build_sequence};
 use crate::history::{
-    DeliveryOutcome, Details, DiskWrite, History, HistoryEvent, Index, LossReason, Message, MessagePurpose,
+    DeliveryOutcome, DiskWrite, History, HistoryEvent, Index, LossReason, Message, MessagePurpose, RunDetails,
     WriteOutcome,
 };
 use crate::report::causes::{Causes, Tracer};
@@ -18,15 +18,15 @@ use crate::report::{describe, skipped, timeline};
 /// Causes are traced for this many entries at the end of a history, because the cost grows faster than its length.
 const MAX_TRACED_ENTRIES: usize = 20_000;
 
-/// An index into the list of [`Texts`].
-type Text = usize;
+/// An index into the list of [`StringTable`].
+type StringId = usize;
 
 /// The distinct texts of a page. Both runs share them, so equal texts have equal indices.
 #[derive(Default)]
-pub(super) struct Texts(BTreeMap<String, Text>);
+pub(super) struct StringTable(BTreeMap<String, StringId>);
 
-impl Texts {
-    fn index(&mut self, text: &str) -> Text {
+impl StringTable {
+    fn intern(&mut self, text: &str) -> StringId {
         self.0.get(text).copied().unwrap_or_else(|| {
             self.0.insert(text.to_owned(), self.0.len());
             self.0.len() - 1
@@ -47,7 +47,7 @@ pub(super) struct RunData<'a> {
     entries: Vec<EntryData<'a>>,
     messages: Vec<MessageData>,
     /// Node, description and outcome.
-    writes: Vec<(usize, Text, &'static str)>,
+    writes: Vec<(usize, StringId, &'static str)>,
     changes: Vec<ChangeData>,
     story: Vec<Value>,
     /// The number of entries that belong to the cluster's startup.
@@ -57,15 +57,15 @@ pub(super) struct RunData<'a> {
 }
 
 /// Event, node, and each changed field with its new value.
-type ChangeData = (Index, usize, Vec<(Text, Option<Text>)>);
+type ChangeData = (Index, usize, Vec<(StringId, Option<StringId>)>);
 
 /// Sender, receiver, purpose, fate, content, fate in words, and 1 for a duplicate.
-type MessageData = (usize, usize, &'static str, &'static str, Text, Text, u8);
+type MessageData = (usize, usize, &'static str, &'static str, StringId, StringId, u8);
 
 #[derive(Serialize)]
 struct EntryData<'a> {
     kind: &'static str,
-    text: Text,
+    text: StringId,
     #[serde(skip_serializing_if = "Option::is_none")]
     node: Option<usize>,
     /// The nodes whose state number differs from that in the previous entry.
@@ -85,37 +85,47 @@ struct EntryData<'a> {
 }
 
 impl<'a> RunData<'a> {
-    pub(super) fn new(history: &'a History, details: &Details, story: &[Sentence], texts: &mut Texts) -> Self {
-        let Sequence { events, changes } = sequence(history, details);
+    pub(super) fn new(
+        history: &'a History,
+        details: &RunDetails,
+        story: &[Sentence],
+        texts: &mut StringTable,
+    ) -> Self {
+        let EventSequence { events, changes } = build_sequence(history, details);
         let changes = changes.into_iter().map(|(event, change)| {
             let change = &details.states[change];
             let fields = change.changed.iter();
-            let fields = fields.map(|(name, value)| (texts.index(name), value.as_ref().map(|new| texts.index(new))));
+            let fields =
+                fields.map(|(name, value)| (texts.intern(name), value.as_ref().map(|new| texts.intern(new))));
             (event, change.node, fields.collect())
         });
         let sentence = |one: &Sentence| json!({ "text": one.text, "entries": one.entries, "messages": one.messages });
         RunData {
             changes: changes.collect(),
             events: events.iter().map(|event| (event.at_ms, event.kind as u8, event.index, event.count)).collect(),
-            entries: entries(history, story, texts),
-            messages: history.messages.iter().map(|one| message(one, texts)).collect(),
-            writes: details.writes.iter().map(|one| (one.node, texts.index(&one.what), outcome(one))).collect(),
+            entries: entry_data(history, story, texts),
+            messages: history.messages.iter().map(|one| message_data(one, texts)).collect(),
+            writes: details
+                .writes
+                .iter()
+                .map(|one| (one.node, texts.intern(&one.what), write_outcome_name(one)))
+                .collect(),
             story: story.iter().map(sentence).collect(),
             startup: timeline::startup_len(history),
-            skipped: skipped::folded(history),
+            skipped: skipped::history_summary(history),
             omitted: history.left_out,
         }
     }
 }
 
-fn entries<'a>(history: &'a History, story: &[Sentence], texts: &mut Texts) -> Vec<EntryData<'a>> {
+fn entry_data<'a>(history: &'a History, story: &[Sentence], texts: &mut StringTable) -> Vec<EntryData<'a>> {
     let (redundant, tracer) = (history.redundant_entries(), Tracer::new(history));
     let mut previous: &[Option<usize>] = &[];
     let entries = history.entries.iter().enumerate().map(|(place, entry)| {
         let before = std::mem::replace(&mut previous, &entry.states);
         let states = entry.states.iter().copied().enumerate();
         let causes = match entry.kind {
-            HistoryEvent::Failed { .. } => causes_in(story),
+            HistoryEvent::Failed { .. } => story_causes(story),
             _ if place + MAX_TRACED_ENTRIES < history.entries.len() => Causes::default(),
             _ => tracer.causes(place),
         };
@@ -127,7 +137,7 @@ fn entries<'a>(history: &'a History, story: &[Sentence], texts: &mut Texts) -> V
         };
         EntryData {
             kind: timeline::category(&entry.kind),
-            text: texts.index(&describe::entry(history, entry)),
+            text: texts.intern(&describe::entry(history, entry)),
             node: entry.node,
             states: states.filter(|(node, state)| before.get(*node).copied().flatten() != *state).collect(),
             causes: (causes != Causes::default())
@@ -142,13 +152,13 @@ fn entries<'a>(history: &'a History, story: &[Sentence], texts: &mut Texts) -> V
 }
 
 /// All entries and messages that the sentences of the story refer to.
-fn causes_in(story: &[Sentence]) -> Causes {
+fn story_causes(story: &[Sentence]) -> Causes {
     let entries = story.iter().flat_map(|sentence| &sentence.entries);
     let messages = story.iter().flat_map(|sentence| &sentence.messages);
     Causes { entries: entries.copied().collect(), messages: messages.copied().collect() }
 }
 
-fn message(message: &Message, texts: &mut Texts) -> MessageData {
+fn message_data(message: &Message, texts: &mut StringTable) -> MessageData {
     let fate = match message.fate {
         DeliveryOutcome::Lost(LossReason::Weather) => "lost",
         DeliveryOutcome::Lost(LossReason::Cut) => "cut",
@@ -163,12 +173,12 @@ fn message(message: &Message, texts: &mut Texts) -> MessageData {
         MessagePurpose::Question => "ask",
         MessagePurpose::Beat => "beat",
     };
-    let content = texts.index(&message.carried.what);
-    let fate_text = texts.index(describe::outcome(message).trim_start_matches(", "));
+    let content = texts.intern(&message.carried.what);
+    let fate_text = texts.intern(describe::outcome(message).trim_start_matches(", "));
     (message.from, message.to, purpose, fate, content, fate_text, message.again.into())
 }
 
-fn outcome(write: &DiskWrite) -> &'static str {
+fn write_outcome_name(write: &DiskWrite) -> &'static str {
     match write.ended.map(|(_, outcome)| outcome) {
         None => "pending",
         Some(WriteOutcome::Durable) => "durable",

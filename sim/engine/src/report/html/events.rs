@@ -1,11 +1,11 @@
 //! Merges the entries, messages, disk writes and state changes of a run into the one sequence of events through which
 //! the debugger steps.
 
-use crate::history::{Details, History, Index, Moment};
+use crate::history::{History, HistoryPosition, Index, RunDetails};
 
 /// The type of an event, which determines the list that [`Event::index`] refers to. `model.js` uses the same numbers.
 ///
-/// Within one [`Moment`], the history records no order. Events are then sorted by type: inputs of a node first, and
+/// Within one [`HistoryPosition`], the history records no order. Events are then sorted by type: inputs of a node first, and
 /// its outputs last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum EventType {
@@ -29,18 +29,18 @@ pub(super) struct Event {
 }
 
 /// The events of a run in order.
-pub(super) struct Sequence {
+pub(super) struct EventSequence {
     pub events: Vec<Event>,
     /// Pairs of an event and a state change that takes effect with it, as indices.
     pub changes: Vec<(Index, Index)>,
 }
 
 /// Entries before the event, time, messages before the event, type, and a tiebreaker.
-type Key = (Index, u64, Index, EventType, u8);
+type SortKey = (Index, u64, Index, EventType, u8);
 
-pub(super) fn sequence(history: &History, details: &Details) -> Sequence {
-    let sorted = sorted(history, details);
-    let mut sequence = Sequence { events: Vec::with_capacity(sorted.len()), changes: Vec::new() };
+pub(super) fn build_sequence(history: &History, details: &RunDetails) -> EventSequence {
+    let sorted = sorted_events(history, details);
+    let mut sequence = EventSequence { events: Vec::with_capacity(sorted.len()), changes: Vec::new() };
     for (position, event) in sorted.iter().enumerate() {
         match event.kind {
             EventType::State => sequence.push_state(*event, sorted.get(position + 1)),
@@ -50,14 +50,14 @@ pub(super) fn sequence(history: &History, details: &Details) -> Sequence {
     sequence
 }
 
-fn sorted(history: &History, details: &Details) -> Vec<Event> {
-    let mut keyed: Vec<(Key, Event)> = Vec::new();
-    let mut add = |key: Key, at_ms: u64, node: Option<usize>, kind: EventType, index: Index| {
+fn sorted_events(history: &History, details: &RunDetails) -> Vec<Event> {
+    let mut keyed: Vec<(SortKey, Event)> = Vec::new();
+    let mut add = |key: SortKey, at_ms: u64, node: Option<usize>, kind: EventType, index: Index| {
         keyed.push((key, Event { at_ms, node, kind, index, count: 1 }));
     };
-    let key = |at: Moment, kind: EventType| (at.entries, at.at_ms, at.messages, kind, 0);
+    let key = |at: HistoryPosition, kind: EventType| (at.entries, at.at_ms, at.messages, kind, 0);
     // Even without any latency, a delivery follows its send, and the end of a write follows its start.
-    let not_before = |start: Key, end: Key| end.max((start.0, start.1, start.2, start.3, 1));
+    let not_before = |start: SortKey, end: SortKey| end.max((start.0, start.1, start.2, start.3, 1));
     for (index, entry) in history.entries.iter().enumerate() {
         add((index, u64::MAX, 0, EventType::Entry, 0), entry.at_ms, entry.node, EventType::Entry, index);
     }
@@ -95,7 +95,7 @@ impl Event {
     }
 }
 
-impl Sequence {
+impl EventSequence {
     /// A broadcast becomes one event.
     fn push(&mut self, event: Event) {
         let continues = |last: &Event| {
@@ -137,27 +137,27 @@ mod tests {
     use crate::history::{HistoryEvent, HistoryWriter, MessagePurpose, MessageSummary, WriteOutcome};
 
     fn send(scribe: &mut HistoryWriter, link: (usize, usize)) -> Index {
-        scribe.sent(
+        scribe.record_send(
             link,
             MessageSummary { what: "ping".into(), cargo: MessagePurpose::Changes, items: Vec::new() },
             None,
         )
     }
 
-    fn outline(sequence: &Sequence) -> Vec<(EventType, Index, usize)> {
+    fn outline(sequence: &EventSequence) -> Vec<(EventType, Index, usize)> {
         sequence.events.iter().map(|event| (event.kind, event.index, event.count)).collect()
     }
 
     #[test]
     fn effects_follow_their_causes_within_one_millisecond() {
-        let (mut scribe, mut details) = (HistoryWriter::new(vec!["a".into(), "b".into()]), Details::default());
+        let (mut scribe, mut details) = (HistoryWriter::new(vec!["a".into(), "b".into()]), RunDetails::default());
         let write = details.begin_write(0, scribe.moment(), "log".into());
         details.end_write(write, scribe.moment(), WriteOutcome::Durable);
         let request = send(&mut scribe, (0, 1));
-        scribe.arrived(request);
+        scribe.record_arrival(request);
         let reply = send(&mut scribe, (1, 0));
-        scribe.arrived(reply);
-        scribe.entry(None, HistoryEvent::Heal, Vec::new());
+        scribe.record_arrival(reply);
+        scribe.record(None, HistoryEvent::Heal, Vec::new());
         let expected = [
             (EventType::WriteStart, 0, 1),
             (EventType::WriteEnd, 0, 1),
@@ -167,13 +167,13 @@ mod tests {
             (EventType::Delivery, 1, 1),
             (EventType::Entry, 0, 1),
         ];
-        assert_eq!(outline(&sequence(&scribe.history, &details)), expected);
+        assert_eq!(outline(&build_sequence(&scribe.history, &details)), expected);
     }
 
     #[test]
     fn a_state_change_joins_its_cause_or_becomes_an_event() {
         let (mut scribe, mut details) =
-            (HistoryWriter::new(vec!["a".into(), "b".into(), "c".into()]), Details::default());
+            (HistoryWriter::new(vec!["a".into(), "b".into(), "c".into()]), RunDetails::default());
         let mut set_term = |scribe: &HistoryWriter, node: usize, term: &str| {
             details.set_state(node, scribe.moment(), vec![("term".into(), term.into())]);
         };
@@ -181,13 +181,13 @@ mod tests {
         let broadcast = [send(&mut scribe, (0, 1)), send(&mut scribe, (0, 2))];
         scribe.now_ms = 5;
         for (message, node) in broadcast.into_iter().zip([1, 2]) {
-            scribe.arrived(message);
+            scribe.record_arrival(message);
             set_term(&scribe, node, "1");
         }
         scribe.now_ms = 9;
         set_term(&scribe, 1, "2");
-        scribe.entry(Some(1), HistoryEvent::Up { kept: true }, Vec::new());
-        let sequence = sequence(&scribe.history, &details);
+        scribe.record(Some(1), HistoryEvent::Up { kept: true }, Vec::new());
+        let sequence = build_sequence(&scribe.history, &details);
         let expected = [
             (EventType::State, 0, 1),
             (EventType::Send, 0, 2),

@@ -7,7 +7,7 @@ use super::{StoryBuilder, describe};
 use crate::history::{DeliveryOutcome, Index, ItemEvent, LossReason, Message};
 
 impl StoryBuilder<'_> {
-    pub(super) fn follow(&mut self, index: Index) {
+    pub(super) fn describe_replication(&mut self, index: Index) {
         self.add_origin(index);
         let up: Vec<usize> =
             (0..self.history.nodes.len()).filter(|node| self.failure.states[*node].is_some()).collect();
@@ -58,13 +58,13 @@ impl StoryBuilder<'_> {
         let (from, to) = (history.node(message.from), history.node(message.to));
         let what =
             format!("{from} replicates {item} to {to}; committed there at {}.", describe::seconds(event.at_ms));
-        let entries = self.entry_of(event).into_iter().collect();
+        let entries = self.arrival_entry(event).into_iter().collect();
         let sentence = self.add_sentence((message.sent_ms, message.sent_after), 1, &what);
         (sentence.entries, sentence.messages) = (entries, vec![carrier]);
     }
 
     /// The entry with which a node came to hold the change, if there is one.
-    fn entry_of(&self, event: ItemEvent) -> Option<Index> {
+    fn arrival_entry(&self, event: ItemEvent) -> Option<Index> {
         let entry = self.history.entries.get(event.after)?;
         (entry.node == Some(event.node) && entry.at_ms == event.at_ms).then_some(event.after)
     }
@@ -92,7 +92,7 @@ impl StoryBuilder<'_> {
         let (history, end) = (self.history, self.end);
         for gone in history.items[index].spread.iter().filter(|event| !event.held && event.after <= end) {
             let what = format!("{} restarts without {}.", history.node(gone.node), self.item_label(index));
-            let entries = self.entry_of(*gone).into_iter().collect();
+            let entries = self.arrival_entry(*gone).into_iter().collect();
             self.add_sentence((gone.at_ms, gone.after), 0, &what).entries = entries;
         }
     }
@@ -103,7 +103,7 @@ impl StoryBuilder<'_> {
         let (item, later) = (&self.history.items[index], &self.history.items[index + 1..]);
         let versions = later.iter().filter(|later| item.is_record && later.is_record && later.author == item.author);
         // A node that has a later version of a record does not lack the earlier one.
-        for node in nodes.iter().filter(|node| !versions.clone().any(|later| later.is_held(**node, self.end))) {
+        for node in nodes.iter().filter(|node| !versions.clone().any(|later| later.is_stored_on(**node, self.end))) {
             let (why, messages) = self.delivery_summary(index, *node);
             let (lack, all) = by_reason.entry(why).or_default();
             lack.push(*node);

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use super::StoryBuilder;
-use crate::history::{DiskWrite, HistoryEvent, Index, Moment, WriteOutcome};
+use crate::history::{DiskWrite, HistoryEvent, HistoryPosition, Index, WriteOutcome};
 
 /// The most incidents that a story mentions.
 const MAX_INCIDENTS: usize = 5;
@@ -12,32 +12,32 @@ const MAX_INCIDENTS: usize = 5;
 const MAX_NAMED: usize = 3;
 
 /// Writes of one node that ended at the same time and in the same way.
-struct Incident<'a> {
+struct WriteIncident<'a> {
     node: usize,
-    at: Moment,
+    at: HistoryPosition,
     outcome: WriteOutcome,
     writes: Vec<&'a DiskWrite>,
 }
 
 impl StoryBuilder<'_> {
     /// Adds the incidents that are about the subjects of the failure, and then the latest ones on its nodes.
-    pub(super) fn writes(&mut self, writes: &[DiskWrite]) {
-        let mut incidents = incidents(writes, self.end);
-        let is_on_subject = |incident: &Incident<'_>| incident.writes.iter().any(|write| self.is_about(write));
-        let is_on_node = |incident: &Incident<'_>| self.nodes.is_empty() || self.nodes.contains(&incident.node);
+    pub(super) fn add_write_incidents(&mut self, writes: &[DiskWrite]) {
+        let mut incidents = group_incidents(writes, self.end);
+        let is_on_subject = |incident: &WriteIncident<'_>| incident.writes.iter().any(|write| self.is_about(write));
+        let is_on_node = |incident: &WriteIncident<'_>| self.nodes.is_empty() || self.nodes.contains(&incident.node);
         incidents.retain(|incident| is_on_subject(incident) || is_on_node(incident));
         incidents.sort_by_key(|incident| Reverse((is_on_subject(incident), incident.at)));
         incidents.truncate(MAX_INCIDENTS);
         incidents.sort_by_key(|incident| incident.at);
-        incidents.iter().for_each(|incident| self.incident(incident));
+        incidents.iter().for_each(|incident| self.add_incident(incident));
     }
 
     fn is_about(&self, write: &DiskWrite) -> bool {
         write.about.iter().any(|subject| self.subjects.contains(subject))
     }
 
-    fn incident(&mut self, incident: &Incident<'_>) {
-        let (crash, count) = (self.crash(incident), incident.writes.len());
+    fn add_incident(&mut self, incident: &WriteIncident<'_>) {
+        let (crash, count) = (self.causing_crash(incident), incident.writes.len());
         let writes = |kind: &str| if count == 1 { format!("a {kind}write") } else { format!("{count} {kind}writes") };
         let event = match (incident.outcome, crash) {
             (WriteOutcome::Lost, Some(_)) => format!("the crash loses {}", writes("pending ")),
@@ -45,7 +45,7 @@ impl StoryBuilder<'_> {
             (WriteOutcome::Failed, _) => format!("the disk rejects {}", writes("")),
             _ => format!("the disk silently loses {}", writes("")),
         };
-        let what = format!("{}: {event}: {}.", self.history.node(incident.node), self.contents(incident));
+        let what = format!("{}: {event}: {}.", self.history.node(incident.node), self.describe_contents(incident));
         // The sentence follows the one about the crash, and otherwise precedes the entry that was recorded next.
         let at = match crash {
             Some(crash) => (self.history.entries[crash].at_ms, crash + 1),
@@ -55,7 +55,7 @@ impl StoryBuilder<'_> {
     }
 
     /// The entry of the crash that caused an incident. A world may record the writes before or after that entry.
-    fn crash(&self, incident: &Incident<'_>) -> Option<Index> {
+    fn causing_crash(&self, incident: &WriteIncident<'_>) -> Option<Index> {
         let is_crash = |place: &Index| {
             let entry = self.history.entries.get(*place);
             entry.is_some_and(|entry| entry.kind == HistoryEvent::Down && entry.node == Some(incident.node))
@@ -67,7 +67,7 @@ impl StoryBuilder<'_> {
     }
 
     /// Names the contents of the writes, in order. Those about the subjects of the failure are the last to be omitted.
-    fn contents(&self, incident: &Incident<'_>) -> String {
+    fn describe_contents(&self, incident: &WriteIncident<'_>) -> String {
         let mut distinct: Vec<(usize, &DiskWrite)> = Vec::new();
         for write in &incident.writes {
             if distinct.iter().all(|(_, other)| other.what != write.what) {
@@ -84,8 +84,8 @@ impl StoryBuilder<'_> {
 }
 
 /// Groups the writes that ended before the entry `end` without becoming durable.
-fn incidents(writes: &[DiskWrite], end: Index) -> Vec<Incident<'_>> {
-    let mut incidents: Vec<Incident<'_>> = Vec::new();
+fn group_incidents(writes: &[DiskWrite], end: Index) -> Vec<WriteIncident<'_>> {
+    let mut incidents: Vec<WriteIncident<'_>> = Vec::new();
     for write in writes {
         let Some((at, outcome)) = write.ended else { continue };
         if outcome == WriteOutcome::Durable || at.entries > end {
@@ -94,7 +94,7 @@ fn incidents(writes: &[DiskWrite], end: Index) -> Vec<Incident<'_>> {
         let latest = incidents.iter_mut().rfind(|incident| incident.node == write.node);
         match latest.filter(|latest| latest.at.at_ms == at.at_ms && latest.outcome == outcome) {
             Some(latest) => latest.writes.push(write),
-            None => incidents.push(Incident { node: write.node, at, outcome, writes: vec![write] }),
+            None => incidents.push(WriteIncident { node: write.node, at, outcome, writes: vec![write] }),
         }
     }
     incidents

@@ -1,8 +1,8 @@
 //! Reads the injected faults from the plan and from the simulated disks, clocks and links. Nothing is checked here.
 
 use super::super::event_loop::TurmoilWorld;
-use super::period::Period;
-use crate::plan::{Plan, PlanItem, Start};
+use super::period::ActivePeriod;
+use crate::plan::{InitialMembership, Plan, PlanItem};
 use crate::runner::serving::NOTICE_MS;
 use crate::runner::{Nodes, SimulatedCluster};
 
@@ -31,21 +31,21 @@ pub(super) struct ClusterFaults {
     /// An operator has confirmed a clock.
     pub clock_accepted: bool,
     /// Gossip rounds may fail or be late: a link is faulty, or a node is down, paused or has a faulty disk.
-    pub disturbed: Period,
+    pub disturbed: ActivePeriod,
     /// The number of acts of the plan that have been read.
     acts_read: usize,
 }
 
 impl ClusterFaults {
     pub(super) fn new(plan: &Plan) -> ClusterFaults {
-        let membership = !plan.uninvited.is_empty() || plan.start == Start::Strangers;
+        let membership = !plan.uninvited.is_empty() || plan.start == InitialMembership::Strangers;
         ClusterFaults { membership, ..ClusterFaults::default() }
     }
 
     /// Whether a fault may have kept nodes from exchanging their state at some instant between `from_ms` and now.
-    pub(super) fn hindered_gossip(&self, from_ms: u64) -> bool {
+    pub(super) fn may_have_blocked_gossip(&self, from_ms: u64) -> bool {
         let lasting = self.clock || self.data_loss || self.hostile || self.membership || self.link_secret;
-        lasting || self.disturbed.overlaps(from_ms)
+        lasting || self.disturbed.maybe_active_since(from_ms)
     }
 
     /// Reads the steps that have begun, and the next one, which may be under way.
@@ -68,7 +68,7 @@ impl ClusterFaults {
 }
 
 /// Brings the faults of the cluster and of each node up to date.
-pub(super) fn sample(world: &mut TurmoilWorld) {
+pub(super) fn sample_faults(world: &mut TurmoilWorld) {
     world.liveness.faults.read_steps(&world.run.plan, world.run.script.next);
     world.liveness.faults.membership |= world.run.serving.excludes_older;
     let mut is_disturbed = world.run.conditions.is_lossy() || (!world.run.healed && world.run.plan.weather.twice > 0);
@@ -78,24 +78,24 @@ pub(super) fn sample(world: &mut TurmoilWorld) {
         sample_admission(world, node);
         let timeline = &world.liveness.nodes[node];
         let periods = [timeline.down, timeline.paused, timeline.slow_disk, timeline.disk_failed];
-        is_disturbed |= periods.into_iter().any(Period::is_active);
-        is_disturbed |= world.cut.touches(node) || world.network.state().clogged.touches(node);
+        is_disturbed |= periods.into_iter().any(ActivePeriod::is_active);
+        is_disturbed |= world.cut.affects_node(node) || world.network.state().clogged.affects_node(node);
         is_disturbed |= world.run.conditions.hosts[node].has_silent_address;
         world.liveness.faults.clock |= timeline.had_wrong_clock;
         world.liveness.faults.data_loss |= timeline.data_loss.has_occurred();
     }
-    world.liveness.faults.disturbed.set(is_disturbed, world.at_ms);
+    world.liveness.faults.disturbed.set_active(is_disturbed, world.at_ms);
 }
 
 fn sample_process(world: &mut TurmoilWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.is_active(node), world.incarnation(node));
     let (place, timeline) = (&world.hosts[node], &mut world.liveness.nodes[node]);
     timeline.was_on_new_machine |= world.run.serving.is_on_new_machine(node);
-    timeline.down.set(!is_up, at_ms);
-    timeline.paused.set(world.pauses[node].is_paused(), at_ms);
-    timeline.data_loss.set(place.incarnation().disk_replaced, at_ms);
+    timeline.down.set_active(!is_up, at_ms);
+    timeline.paused.set_active(world.pauses[node].is_paused(), at_ms);
+    timeline.data_loss.set_active(place.incarnation().disk_replaced, at_ms);
     let disk = place.disk();
-    timeline.slow_disk.set(disk.writes.slow_ms > 0, at_ms);
+    timeline.slow_disk.set_active(disk.writes.slow_ms > 0, at_ms);
     if std::mem::replace(&mut timeline.disk_failures, disk.failures) != disk.failures {
         timeline.write_failed(at_ms, process);
     }
@@ -111,17 +111,18 @@ fn sample_clock(world: &mut TurmoilWorld, node: usize) {
     let may_be_confirmed = world.run.healed || liveness.faults.clock_accepted || liveness.faults.hostile;
     let timeline = &mut liveness.nodes[node];
     // Two clocks that are each within a third of the allowed drift accept each other, even over a slow link.
-    timeline.had_wrong_clock |= world.hosts[node].clock().fault().is_some() || error_ms.unsigned_abs() > drift_ms / 3;
+    timeline.had_wrong_clock |=
+        world.hosts[node].clock().active_fault().is_some() || error_ms.unsigned_abs() > drift_ms / 3;
     let has_jumped =
         timeline.clock_error_ms.replace(error_ms).is_some_and(|former| former.abs_diff(error_ms) > 2 * drift_ms);
     let is_alone = error_ms.unsigned_abs() > 2 * drift_ms && others_are_right && !may_be_confirmed;
-    let may_have_settled = at_ms >= SETTLING_MS && timeline.clock_jumped.covers(at_ms - SETTLING_MS);
+    let may_have_settled = at_ms >= SETTLING_MS && timeline.clock_jumped.always_active_since(at_ms - SETTLING_MS);
     let is_unsettled = has_jumped || (timeline.clock_jumped.is_active() && !may_have_settled);
-    timeline.clock_jumped.set(is_alone && is_unsettled, at_ms);
+    timeline.clock_jumped.set_active(is_alone && is_unsettled, at_ms);
 }
 
 fn sample_admission(world: &mut TurmoilWorld, node: usize) {
-    if world.run.plan.invites(node) || world.liveness.nodes[node].was_pinned {
+    if world.run.plan.is_member(node) || world.liveness.nodes[node].was_pinned {
         return;
     }
     let nodes = &world.liveness.nodes;
@@ -131,9 +132,9 @@ fn sample_admission(world: &mut TurmoilWorld, node: usize) {
     let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.heartbeat_ms() + NOTICE_MS);
     let is_refused = !is_pinned
         && !world.liveness.faults.hostile
-        && !nodes[node].boot.overlaps(from_ms)
+        && !nodes[node].boot.maybe_active_since(from_ms)
         && world.network.state().refusing.iter().any(|(from, _)| *from == node);
     let timeline = &mut world.liveness.nodes[node];
     timeline.was_pinned = is_pinned;
-    timeline.refused.set(is_refused, world.at_ms);
+    timeline.refused.set_active(is_refused, world.at_ms);
 }

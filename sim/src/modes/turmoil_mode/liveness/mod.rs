@@ -15,9 +15,9 @@ use anyhow::Result;
 use serde_json::Value;
 
 use self::faults::ClusterFaults;
-use self::readiness::Poller;
-pub(super) use self::receipts::with_concern;
-use self::timeline::Timeline;
+use self::readiness::ReadinessPoller;
+pub(super) use self::receipts::with_write_concern;
+use self::timeline::NodeTimeline;
 use super::clock::true_ms;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
@@ -32,16 +32,16 @@ const AVAILABILITY: &str = "availability";
 const RECEIPTS: &str = "receipts";
 
 /// The state of the liveness checks in one run.
-pub(super) struct Liveness {
-    nodes: Vec<Timeline>,
-    pollers: Vec<Poller>,
+pub(super) struct LivenessChecks {
+    nodes: Vec<NodeTimeline>,
+    pollers: Vec<ReadinessPoller>,
     faults: ClusterFaults,
     /// The requests that have ended and have not been checked yet.
-    ended: Arc<Mutex<Vec<Exchange>>>,
+    ended: Arc<Mutex<Vec<HttpExchange>>>,
 }
 
 /// A caller's request to a node, with its outcome. Times are true times at the caller.
-struct Exchange {
+struct HttpExchange {
     node: usize,
     asked_ms: u64,
     answered_ms: u64,
@@ -51,14 +51,14 @@ struct Exchange {
     timed_out: bool,
 }
 
-impl Exchange {
+impl HttpExchange {
     /// The path of the request without its query.
     fn route(&self) -> &str {
         self.request.path.split('?').next().unwrap_or_default()
     }
 
     /// The method and the path, for failure messages. The path is cut before any ID or secret.
-    fn title(&self) -> String {
+    fn method_and_path(&self) -> String {
         let segments = if self.route().starts_with("/api/") { 4 } else { 3 };
         let route: Vec<&str> = self.route().split('/').take(segments).collect();
         format!("{} {}", self.request.method, route.join("/"))
@@ -66,26 +66,26 @@ impl Exchange {
 }
 
 /// The body of a response as JSON, or null if it is not JSON.
-fn json(reply: &Reply) -> Value {
+fn json_body(reply: &Reply) -> Value {
     serde_json::from_slice(&reply.body).unwrap_or_default()
 }
 
-impl Liveness {
-    pub(super) fn new(plan: &Plan) -> Liveness {
-        Liveness {
-            nodes: plan.nodes.iter().map(|_| Timeline::default()).collect(),
-            pollers: plan.nodes.iter().map(|_| Poller::default()).collect(),
+impl LivenessChecks {
+    pub(super) fn new(plan: &Plan) -> LivenessChecks {
+        LivenessChecks {
+            nodes: plan.nodes.iter().map(|_| NodeTimeline::default()).collect(),
+            pollers: plan.nodes.iter().map(|_| ReadinessPoller::default()).collect(),
             faults: ClusterFaults::new(plan),
             ended: Arc::default(),
         }
     }
 
     /// Makes every request of this client to `node` subject to the checks.
-    pub(super) fn monitor(&self, node: usize, api: Api) -> Api {
+    pub(super) fn monitor_client(&self, node: usize, api: Api) -> Api {
         let ended = self.ended.clone();
         api.with_observer(Arc::new(move |request: &HttpRequest, outcome: &Result<Reply>, took: Duration| {
             let answered_ms = true_ms();
-            ended.lock().unwrap_or_else(PoisonError::into_inner).push(Exchange {
+            ended.lock().unwrap_or_else(PoisonError::into_inner).push(HttpExchange {
                 node,
                 asked_ms: answered_ms.saturating_sub(took.as_millis() as u64),
                 answered_ms,
@@ -110,28 +110,28 @@ impl TurmoilWorld {
     /// Runs the liveness checks on the step of time that has just passed. The events of that step must have been
     /// observed before.
     pub(super) fn check_liveness(&mut self) {
-        faults::sample(self);
+        faults::sample_faults(self);
         for node in 0..self.hosts.len() {
-            self.report(READINESS, node, readiness::check_node(self, node));
-            self.report(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
+            self.report_failure(READINESS, node, readiness::check_node(self, node));
+            self.report_failure(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
             self.liveness.nodes[node].unavailable_peers.clear();
         }
         let ended = std::mem::take(&mut *self.liveness.ended.lock().unwrap_or_else(PoisonError::into_inner));
         for exchange in ended {
             let node = exchange.node;
             self.liveness.nodes[node].count_lookup(&exchange);
-            self.report(READINESS, node, readiness::check_exchange(self, &exchange));
-            self.report(AVAILABILITY, node, unavailable::check(self, &exchange));
-            self.report(RECEIPTS, node, receipts::check(self, &exchange));
+            self.report_failure(READINESS, node, readiness::check_exchange(self, &exchange));
+            self.report_failure(AVAILABILITY, node, unavailable::check_server_error(self, &exchange));
+            self.report_failure(RECEIPTS, node, receipts::check_receipt(self, &exchange));
         }
-        readiness::poll(self);
+        readiness::poll_due_nodes(self);
     }
 
     /// Reports the failure of a check. Its message continues a sentence that begins with the node's name.
-    fn report(&mut self, check: &'static str, node: usize, outcome: Result<()>) {
+    fn report_failure(&mut self, check: &'static str, node: usize, outcome: Result<()>) {
         if let Err(problem) = outcome {
             let what = format!("{} {problem}", self.run.plan.nodes[node]);
-            self.run.checks.fail(Failure { check, at_ms: self.at_ms, node: Some(node), what });
+            self.run.checks.record_failure(Failure { check, at_ms: self.at_ms, node: Some(node), what });
         }
     }
 }

@@ -6,10 +6,10 @@ use hyper::StatusCode;
 use symbolon_server::runtime::node::NodeError;
 
 use super::super::event_loop::TurmoilWorld;
-use super::timeline::Timeline;
-use super::{Exchange, json};
+use super::timeline::NodeTimeline;
+use super::{HttpExchange, json_body};
 use crate::client::http::{HttpRequest, Reply};
-use crate::plan::Start;
+use crate::plan::InitialMembership;
 use crate::runner::Nodes;
 use crate::runner::serving::NOTICE_MS;
 
@@ -20,22 +20,23 @@ const SETTLE_MS: u64 = 100;
 
 /// Decides when one node is polled.
 #[derive(Default)]
-pub(super) struct Poller {
+pub(super) struct ReadinessPoller {
     /// The conditions that were active at the latest sample.
     expected: Vec<&'static str>,
     next_ms: u64,
 }
 
 /// Polls the nodes that are due: at the plan's interval, and soon after their expected readiness has changed.
-pub(super) fn poll(world: &mut TurmoilWorld) {
+pub(super) fn poll_due_nodes(world: &mut TurmoilWorld) {
     let Some(interval) = world.run.plan.callers.poll_readiness else { return };
     for node in 0..world.hosts.len() {
         if !world.answers(node) || !world.is_active(node) {
             continue;
         }
         let (timeline, poller) = (&world.liveness.nodes[node], &mut world.liveness.pollers[node]);
-        let logged = timeline.reasons().filter(|(_, period)| period.is_active()).map(|(name, _)| name);
-        let expected: Vec<_> = logged.chain(required(timeline, world.at_ms).map(|(fault, _)| fault)).collect();
+        let logged = timeline.unready_reasons().filter(|(_, period)| period.is_active()).map(|(name, _)| name);
+        let expected: Vec<_> =
+            logged.chain(required_unready_reasons(timeline, world.at_ms).map(|(fault, _)| fault)).collect();
         if expected != poller.expected {
             (poller.expected, poller.next_ms) = (expected, poller.next_ms.min(world.at_ms + SETTLE_MS));
         }
@@ -56,16 +57,27 @@ pub(super) fn poll(world: &mut TurmoilWorld) {
 
 /// The faults because of which a node has certainly not been ready since `from_ms`. Each comes with the reasons of
 /// which `/readyz` must list one; if there are none, any reason will do.
-fn required(timeline: &Timeline, from_ms: u64) -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
+fn required_unready_reasons(
+    timeline: &NodeTimeline,
+    from_ms: u64,
+) -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
     // While the disk has failed, `/readyz` describes the replica whose write failed.
-    let is_current = !timeline.disk_failed.overlaps(from_ms);
-    let has_jumped = timeline.clock_jumped.covers(from_ms.saturating_sub(NOTICE_MS));
+    let is_current = !timeline.disk_failed.maybe_active_since(from_ms);
+    let has_jumped = timeline.clock_jumped.always_active_since(from_ms.saturating_sub(NOTICE_MS));
     let all: [(bool, &'static str, &'static [&'static str]); 5] = [
-        (timeline.disk_failed.covers(from_ms), "its disk has failed", &["store", "store_failed"]),
-        (is_current && timeline.unwritten.covers(from_ms), "its first write is not durable", &["starting"]),
-        (is_current && timeline.expelled.covers(from_ms), "it has recorded that it was expelled", &["not_a_member"]),
+        (timeline.disk_failed.always_active_since(from_ms), "its disk has failed", &["store", "store_failed"]),
+        (
+            is_current && timeline.unwritten.always_active_since(from_ms),
+            "its first write is not durable",
+            &["starting"],
+        ),
+        (
+            is_current && timeline.expelled.always_active_since(from_ms),
+            "it has recorded that it was expelled",
+            &["not_a_member"],
+        ),
         (is_current && has_jumped, "its clock has jumped", &["clock_jumped"]),
-        (timeline.refused.covers(from_ms), "every reachable peer rejects it", &[]),
+        (timeline.refused.always_active_since(from_ms), "every reachable peer rejects it", &[]),
     ];
     all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, fault, reasons)| (fault, reasons))
 }
@@ -73,12 +85,12 @@ fn required(timeline: &Timeline, from_ms: u64) -> impl Iterator<Item = (&'static
 /// Checks that a fault explains each reason that the node has logged, and that it survives a failed write.
 pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
-    for (reason, _) in timeline.reasons().filter(|(_, period)| period.is_active()) {
+    for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
         let is_explained = has_cause(world, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
         ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
     }
-    if timeline.disk_failed.overlaps(world.at_ms) && timeline.failed_process == world.incarnation(node) {
+    if timeline.disk_failed.maybe_active_since(world.at_ms) && timeline.failed_process == world.incarnation(node) {
         let incarnation = world.hosts[node].incarnation();
         let has_exited = incarnation.exit_error.as_ref().is_some_and(|why| !matches!(why, NodeError::Superseded));
         ensure!(!has_exited, "exited after a failed write instead of retrying it");
@@ -95,7 +107,7 @@ fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
     let (timeline, faults, plan) = (&world.liveness.nodes[node], &world.liveness.faults, &world.run.plan);
     // Once the faults have ended, a node has as long to become ready as the cluster has to converge.
     let recent_ms = world.at_ms.saturating_sub(plan.settle_ms());
-    let is_recovering = timeline.boot.overlaps(recent_ms) || faults.hindered_gossip(recent_ms);
+    let is_recovering = timeline.boot.maybe_active_since(recent_ms) || faults.may_have_blocked_gossip(recent_ms);
     let is_starting = timeline.startup.is_active() && is_recovering;
     let is_misled = faults.clock || faults.hostile;
     let may_lose_keys = is_misled || faults.membership || faults.data_loss;
@@ -103,9 +115,9 @@ fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
     let is_garbled = plan.weather.corrupt > 0;
     // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
     // may lose both with its data.
-    let may_be_unknown = plan.start != Start::Acquainted || plan.is_newcomer(node) || faults.data_loss;
+    let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node) || faults.data_loss;
     Some(match reason {
-        "starting" => timeline.unwritten.overlaps(world.at_ms),
+        "starting" => timeline.unwritten.maybe_active_since(world.at_ms),
         "catching_up" => is_starting || is_misled,
         "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile || timeline.had_wrong_clock,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,
@@ -123,18 +135,24 @@ fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
 }
 
 /// Checks the response to a probe, and that a token comes only from a node that serves.
-pub(super) fn check_exchange(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
+pub(super) fn check_exchange(world: &TurmoilWorld, exchange: &HttpExchange) -> Result<()> {
     let (timeline, asked_ms, route) = (&world.liveness.nodes[exchange.node], exchange.asked_ms, exchange.route());
     match (route, &exchange.reply) {
         ("/readyz" | "/livez", None) => {
-            let was_away = [timeline.down, timeline.boot, timeline.paused].iter().any(|it| it.overlaps(asked_ms));
+            let was_away =
+                [timeline.down, timeline.boot, timeline.paused].iter().any(|it| it.maybe_active_since(asked_ms));
             ensure!(!exchange.timed_out || was_away, "is running, but did not respond to {route}");
         }
         ("/livez", Some(reply)) => ensure!(reply.status == StatusCode::OK, "answered /livez with {}", reply.status),
         ("/readyz", Some(reply)) => check_readyz(timeline, asked_ms, reply)?,
         ("/token", Some(reply)) if reply.status.is_success() => {
-            ensure!(!timeline.disk_failed.covers(asked_ms), "issued a token although its disk has failed");
-            if let Some((reason, _)) = timeline.not_serving.iter().find(|(_, period)| period.covers(asked_ms)) {
+            ensure!(
+                !timeline.disk_failed.always_active_since(asked_ms),
+                "issued a token although its disk has failed"
+            );
+            if let Some((reason, _)) =
+                timeline.not_serving.iter().find(|(_, period)| period.always_active_since(asked_ms))
+            {
                 bail!("issued a token although it is not ready (`{reason}`)");
             }
         }
@@ -143,26 +161,28 @@ pub(super) fn check_exchange(world: &TurmoilWorld, exchange: &Exchange) -> Resul
     Ok(())
 }
 
-fn check_readyz(timeline: &Timeline, asked_ms: u64, reply: &Reply) -> Result<()> {
-    let (body, status) = (json(reply), reply.status);
+fn check_readyz(timeline: &NodeTimeline, asked_ms: u64, reply: &Reply) -> Result<()> {
+    let (body, status) = (json_body(reply), reply.status);
     let reasons = body["reasons"].as_array().context("answered /readyz without a list of reasons")?;
     let listed: Vec<&str> = reasons.iter().filter_map(|reason| reason["name"].as_str()).collect();
     let expected = if listed.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let answer = format!("answered /readyz with {status} and the reasons [{}]", listed.join(", "));
     ensure!(status == expected && body["ready"] == listed.is_empty(), "{answer}, and `ready` is {}", body["ready"]);
-    for (fault, names) in required(timeline, asked_ms) {
+    for (fault, names) in required_unready_reasons(timeline, asked_ms) {
         let is_listed = listed.iter().any(|reason| names.is_empty() || names.contains(reason));
         ensure!(is_listed, "{answer}, although {fault}");
     }
-    if timeline.disk_failed.overlaps(asked_ms) {
+    if timeline.disk_failed.maybe_active_since(asked_ms) {
         return Ok(());
     }
-    for (reason, _) in timeline.reasons().filter(|(_, period)| period.covers(asked_ms)) {
+    for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.always_active_since(asked_ms)) {
         ensure!(listed.contains(&reason), "{answer}, although it has logged the reason `{reason}`");
     }
     for reason in listed {
-        let was_logged = timeline.reasons().any(|(logged, period)| logged == reason && period.overlaps(asked_ms));
-        let is_stopping = reason == "stopping" && timeline.down.overlaps(asked_ms);
+        let was_logged = timeline
+            .unready_reasons()
+            .any(|(logged, period)| logged == reason && period.maybe_active_since(asked_ms));
+        let is_stopping = reason == "stopping" && timeline.down.maybe_active_since(asked_ms);
         ensure!(was_logged || is_stopping, "{answer}, but no injected fault explains `{reason}`");
     }
     Ok(())

@@ -1,5 +1,6 @@
-//! The check `receipts`: a change that asks to wait for peers gets a true receipt. Each peer that it names has the
-//! change on its disk, and the node waits until enough peers have it or the timeout is over, but no longer.
+//! Checks the invariant `receipts`: a change with a write concern gets an accurate replication receipt. Each peer in
+//! the receipt has the change on its disk, and the node waits until enough peers have it or the timeout expires, but
+//! no longer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +12,13 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_core::wire::row;
 
 use super::super::event_loop::{STEP_MS, TurmoilWorld};
-use super::Exchange;
+use super::HttpExchange;
 use super::period::TOLERANCE_MS;
 use crate::plan::action::MAX_DISK_DELAY;
 use crate::plan::{KeyedRng, Plan, StepAction};
 
 /// The purpose of the random draws for write concerns.
-const CONCERN: u64 = 70;
+const WRITE_CONCERN_STREAM: u64 = 70;
 /// The query that the CLI sends unless the operator gives `--wait`.
 const CLI_DEFAULT: &str = "wait=all&timeout_ms=500";
 /// The timeouts that callers choose. The longest leaves a slow disk time to commit before the caller gives up.
@@ -30,27 +31,32 @@ const HANDOVER_MS: u64 = 9000;
 const ENTRY_ID_BYTES: usize = 17;
 
 /// The query with a write concern that a step sends now, if it sends one.
-pub(in super::super) fn with_concern(plan: &Plan, verb: &StepAction, node: usize, at_ms: u64) -> Option<String> {
-    let chance = KeyedRng::of(plan.seed, CONCERN).at(at_ms).at(node as u64);
+pub(in super::super) fn with_write_concern(
+    plan: &Plan,
+    action: &StepAction,
+    node: usize,
+    at_ms: u64,
+) -> Option<String> {
+    let rng = KeyedRng::new(plan.seed, WRITE_CONCERN_STREAM).at(at_ms).at(node as u64);
     // The routes that create password links and node invitations return no receipt.
-    if matches!(verb, StepAction::Invite(_) | StepAction::Reset(_) | StepAction::InviteNode(_))
-        || !chance.permille(plan.callers.wait_permille)
+    if matches!(action, StepAction::Invite(_) | StepAction::Reset(_) | StepAction::InviteNode(_))
+        || !rng.permille(plan.callers.wait_permille)
     {
         return None;
     }
-    let holders = match chance.at(0).below(6) {
+    let holders = match rng.at(0).below(6) {
         0 => return Some(CLI_DEFAULT.into()),
         1 => "all".into(),
         2 => "majority".into(),
         // The greatest number is one more than the node has peers.
-        _ => chance.at(1).between(1, plan.nodes.len() as u64).to_string(),
+        _ => rng.at(1).between(1, plan.nodes.len() as u64).to_string(),
     };
-    let timeout_ms = TIMEOUTS_MS[chance.at(2).below(TIMEOUTS_MS.len() as u64) as usize];
+    let timeout_ms = TIMEOUTS_MS[rng.at(2).below(TIMEOUTS_MS.len() as u64) as usize];
     Some(format!("wait={holders}&timeout_ms={timeout_ms}"))
 }
 
 /// A durable write that contains a caller's change, recognized by its line in the audit log.
-pub(super) struct Change {
+pub(super) struct DurableChange {
     at_ms: u64,
     /// Whether the change is to cells. Otherwise it is to expiring entries, or to the node's own record.
     has_cells: bool,
@@ -58,16 +64,16 @@ pub(super) struct Change {
     rows: Vec<Row>,
 }
 
-impl Change {
-    pub(super) fn of(rows: &[Row], at_ms: u64) -> Option<Change> {
+impl DurableChange {
+    pub(super) fn from_rows(rows: &[Row], at_ms: u64) -> Option<DurableChange> {
         let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_deref());
         let mut lines = lines.filter_map(|line| serde_json::from_slice::<AuditEntry>(line).ok());
         let line = lines.find(|line| line.node.is_none() && line.refused.is_none())?;
         let is_kept = |row: &&Row| match (row.table, &row.value) {
-            (Table::Audit, Some(line)) => AuditKey::of(0, line).is_some(),
+            (Table::Audit, Some(line)) => AuditKey::from_encoded(0, line).is_some(),
             (table, value) => matches!(table, Table::Marks | Table::Expiring) && value.is_some(),
         };
-        Some(Change {
+        Some(DurableChange {
             at_ms,
             has_cells: !line.entries.is_empty(),
             rows: rows.iter().filter(is_kept).cloned().collect(),
@@ -110,7 +116,7 @@ struct Receipt {
 }
 
 /// Checks the successful response to a request with a write concern.
-pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
+pub(super) fn check_receipt(world: &TurmoilWorld, exchange: &HttpExchange) -> Result<()> {
     let Some(reply) = exchange.reply.as_ref().filter(|reply| reply.status.is_success()) else { return Ok(()) };
     let query = exchange.request.path.split_once('?').filter(|(route, _)| route.starts_with("/api/admin/"));
     let Some((_, query)) = query else { return Ok(()) };
@@ -118,7 +124,7 @@ pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
     let timeout_ms = parameters.get("timeout_ms").and_then(|timeout| timeout.parse().ok());
     let (Some(wait), Some(timeout_ms)) = (parameters.get("wait"), timeout_ms) else { return Ok(()) };
     let checked = serde_json::from_slice(&reply.body).ok().context("without a receipt").and_then(|receipt| {
-        check_holders(world, exchange, &receipt)?;
+        check_replicated(world, exchange, &receipt)?;
         // An unfinished handover has changed nothing yet, and the caller repeats the request.
         if receipt.audit_log.as_deref() == Some("in_progress") {
             ensure!(!receipt.changed, "with a change before the end of the handover");
@@ -127,11 +133,11 @@ pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
         check_counts(world, exchange, &receipt, wait)?;
         check_time(world, exchange, &receipt, timeout_ms)
     });
-    checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.title()))
+    checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.method_and_path()))
 }
 
 /// The node and every peer that the receipt names have stored the change.
-fn check_holders(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt) -> Result<()> {
+fn check_replicated(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt) -> Result<()> {
     let (node, asked_ms, nodes) = (exchange.node, exchange.asked_ms, &world.liveness.nodes);
     // Requests may be concurrent, so the change of this one is any of those that became durable meanwhile.
     let changes = || nodes[node].changes.iter().rev().take_while(|change| change.at_ms + TOLERANCE_MS >= asked_ms);
@@ -145,7 +151,8 @@ fn check_holders(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt) -
     for id in distinct {
         let peer = (0..nodes.len()).find(|peer| *peer != node && world.hosts[*peer].keys().node().to_string() == *id);
         let peer = peer.context("with a receipt that names a node which is not its peer")?;
-        let may_be_lost = nodes[peer].data_loss.overlaps(asked_ms) || nodes[node].superseded.overlaps(asked_ms);
+        let may_be_lost =
+            nodes[peer].data_loss.maybe_active_since(asked_ms) || nodes[node].superseded.maybe_active_since(asked_ms);
         ensure!(
             !receipt.changed || may_be_lost || changes().any(|change| change.is_stored(world, node, peer)),
             "with a receipt that names {}, whose disk does not contain the change",
@@ -156,12 +163,13 @@ fn check_holders(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt) -
 }
 
 /// The number of peers is right, and `concern_met` is true exactly if enough of them are named.
-fn check_counts(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, wait: &str) -> Result<()> {
+fn check_counts(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt, wait: &str) -> Result<()> {
     let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
     let (held, peers) = (receipt.held_by.len(), receipt.peers);
     // A write that is under way or was lost may have changed the node's peers.
     let changes = [timeline.peers_changed, timeline.down, timeline.disk_failed];
-    let is_stable = !changes.iter().any(|it| it.overlaps(asked_ms)) && world.hosts[exchange.node].disk().is_idle();
+    let is_stable =
+        !changes.iter().any(|it| it.maybe_active_since(asked_ms)) && world.hosts[exchange.node].disk().is_idle();
     if let Some(view) = timeline.view.as_ref().filter(|_| is_stable) {
         ensure!(peers == view.pinned.len(), "with a receipt that counts {peers} of its {} peers", view.pinned.len());
     }
@@ -176,15 +184,16 @@ fn check_counts(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, wa
 }
 
 /// The node gave up neither before the timeout nor long after it.
-fn check_time(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, timeout_ms: u64) -> Result<()> {
+fn check_time(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt, timeout_ms: u64) -> Result<()> {
     let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
     let (took_ms, weather) = (exchange.answered_ms - asked_ms, &world.run.plan.weather);
     // A node whose replica ends answers at once, with the peers that it has so far.
-    let has_ended = [timeline.disk_failed, timeline.superseded, timeline.down].iter().any(|it| it.overlaps(asked_ms));
+    let has_ended =
+        [timeline.disk_failed, timeline.superseded, timeline.down].iter().any(|it| it.maybe_active_since(asked_ms));
     let has_waited = receipt.concern_met || receipt.peers == 0 || took_ms + TOLERANCE_MS >= timeout_ms;
     ensure!(has_waited || has_ended, "after only {took_ms} ms, although too few peers had the change");
-    let is_delayed = timeline.paused.overlaps(asked_ms)
-        || timeline.slow_disk.overlaps(asked_ms.saturating_sub(MAX_DISK_DELAY.ms()));
+    let is_delayed = timeline.paused.maybe_active_since(asked_ms)
+        || timeline.slow_disk.maybe_active_since(asked_ms.saturating_sub(MAX_DISK_DELAY.ms()));
     // A message arrives only at the beginning of a step.
     let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
     let handover_ms = if receipt.audit_log.is_some() { HANDOVER_MS } else { 0 };

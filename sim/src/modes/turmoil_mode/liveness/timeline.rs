@@ -10,9 +10,9 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
 use super::super::record::TraceEvent;
-use super::Exchange;
-use super::period::Period;
-use super::receipts::Change;
+use super::HttpExchange;
+use super::period::ActivePeriod;
+use super::receipts::DurableChange;
 use crate::checks::DiskContinuity;
 
 /// The most changes that are remembered. A plan makes far fewer at one node while a request is open.
@@ -23,82 +23,82 @@ const LOOKUP_BURST: u64 = 10;
 const LOOKUP_REFILL_MS: u64 = 1000;
 
 #[derive(Default)]
-pub(super) struct Timeline {
+pub(super) struct NodeTimeline {
     /// The process does not run, or was asked to stop.
-    pub down: Period,
+    pub down: ActivePeriod,
     /// Whether the process has ended, and no replica has booted since.
     has_ended: bool,
-    pub paused: Period,
-    pub slow_disk: Period,
+    pub paused: ActivePeriod,
+    pub slow_disk: ActivePeriod,
     /// The database was lost, replaced or found damaged.
-    pub data_loss: Period,
+    pub data_loss: ActivePeriod,
     pub was_on_new_machine: bool,
     /// The instants at which the replica booted.
-    pub boot: Period,
+    pub boot: ActivePeriod,
     /// From a boot until the first write is durable.
-    pub unwritten: Period,
+    pub unwritten: ActivePeriod,
     /// From a boot until the node is ready for the first time.
-    pub startup: Period,
+    pub startup: ActivePeriod,
     /// From a failed write until the next durable one, or the end of the process.
-    pub disk_failed: Period,
+    pub disk_failed: ActivePeriod,
     /// The time of the latest failed write, until the replica has booted again.
     pub awaits_reboot_since_ms: Option<u64>,
     /// The number of failed writes so far, and the process in which the latest one failed.
     pub disk_failures: u64,
     pub failed_process: u64,
     /// The instants at which the node met a later incarnation of itself.
-    pub superseded: Period,
+    pub superseded: ActivePeriod,
     /// Whether the wall clock has ever been stepped, frozen or far from true time.
     pub had_wrong_clock: bool,
     /// The wall clock minus true time at the latest sample of this boot.
     pub clock_error_ms: Option<i64>,
     /// The wall clock has jumped far away from the clocks of all other nodes.
-    pub clock_jumped: Period,
+    pub clock_jumped: ActivePeriod,
     /// Whether another node has ever had this one as a peer.
     pub was_pinned: bool,
     /// No node has ever had this one as a peer, and one of them has refused its latest gossip round.
-    pub refused: Period,
+    pub refused: ActivePeriod,
     /// The node's durable state contains its expulsion.
-    pub expelled: Period,
+    pub expelled: ActivePeriod,
     /// The node knows of a wrapping key that it has not fetched yet.
-    pub lacks_wrapping_key: Period,
+    pub lacks_wrapping_key: ActivePeriod,
     /// The instants at which the number of the node's peers changed.
-    pub peers_changed: Period,
+    pub peers_changed: ActivePeriod,
     /// The reasons for which the replica logged that it does not serve.
-    pub not_serving: BTreeMap<&'static str, Period>,
+    pub not_serving: BTreeMap<&'static str, ActivePeriod>,
     /// The reasons for which the replica logged that it serves, but takes no part in its cluster.
-    pub apart: BTreeMap<&'static str, Period>,
+    pub apart: BTreeMap<&'static str, ActivePeriod>,
     /// The view of the node's durable state. While the disk has failed, it is that of the replica whose write failed.
     pub view: Option<Arc<View>>,
     /// The latest changes that callers made here, oldest first.
-    pub changes: VecDeque<Change>,
+    pub changes: VecDeque<DurableChange>,
     /// The peers that answered a gossip round with 503 in this step of time.
     pub unavailable_peers: Vec<NodeId>,
     /// The time at which the callers' allowance of lookups is full again.
     lookups_refilled_ms: u64,
     /// The instants at which the callers may have used up that allowance.
-    pub lookup_limit: Period,
+    pub lookup_limit: ActivePeriod,
 }
 
-impl Timeline {
+impl NodeTimeline {
     pub(super) fn observe(&mut self, at_ms: u64, event: &TraceEvent) {
         match event {
-            TraceEvent::Booted { view, disk } => self.booted(at_ms, view, *disk),
+            TraceEvent::Booted { view, disk } => self.record_boot(at_ms, view, *disk),
             TraceEvent::Ended => {
                 self.has_ended = true;
-                self.down.set(true, at_ms);
-                self.disk_failed.set(false, at_ms);
+                self.down.set_active(true, at_ms);
+                self.disk_failed.set_active(false, at_ms);
                 self.awaits_reboot_since_ms = None;
                 self.forget_replica(at_ms);
             }
             TraceEvent::Persisted(rows) => {
-                self.unwritten.set(false, at_ms);
-                self.disk_failed.set(false, at_ms);
-                self.changes.extend(Change::of(rows, at_ms));
+                self.unwritten.set_active(false, at_ms);
+                self.disk_failed.set_active(false, at_ms);
+                self.changes.extend(DurableChange::from_rows(rows, at_ms));
                 self.changes.drain(..self.changes.len().saturating_sub(MAX_CHANGES));
             }
-            TraceEvent::Published { after, .. } if !self.disk_failed.is_active() => self.published(at_ms, after),
-            TraceEvent::Logged(fact) => self.logged(at_ms, fact),
+            TraceEvent::Published { after, .. } if !self.disk_failed.is_active() => self.record_view(at_ms, after),
+            TraceEvent::Logged(fact) => self.record_fact(at_ms, fact),
             _ => {}
         }
     }
@@ -108,26 +108,26 @@ impl Timeline {
     pub(super) fn write_failed(&mut self, at_ms: u64, process: u64) {
         self.failed_process = process;
         if self.has_ended {
-            self.disk_failed.mark(at_ms);
+            self.disk_failed.record_instant(at_ms);
         } else {
-            self.disk_failed.set(true, at_ms);
+            self.disk_failed.set_active(true, at_ms);
             self.awaits_reboot_since_ms = Some(at_ms);
         }
     }
 
-    fn booted(&mut self, at_ms: u64, view: &Arc<View>, disk: DiskContinuity) {
+    fn record_boot(&mut self, at_ms: u64, view: &Arc<View>, disk: DiskContinuity) {
         self.forget_replica(at_ms);
         self.has_ended = false;
-        self.boot.mark(at_ms);
-        self.unwritten.set(true, at_ms);
-        self.startup.set(true, at_ms);
+        self.boot.record_instant(at_ms);
+        self.unwritten.set_active(true, at_ms);
+        self.startup.set_active(true, at_ms);
         self.awaits_reboot_since_ms = None;
         set_reasons(&mut self.not_serving, &["starting"], at_ms);
         if disk == DiskContinuity::Broken {
-            self.data_loss.mark(at_ms);
+            self.data_loss.record_instant(at_ms);
         }
         if !self.disk_failed.is_active() {
-            self.published(at_ms, view);
+            self.record_view(at_ms, view);
         }
     }
 
@@ -135,63 +135,64 @@ impl Timeline {
     fn forget_replica(&mut self, at_ms: u64) {
         self.clock_error_ms = None;
         for period in [&mut self.unwritten, &mut self.clock_jumped, &mut self.refused, &mut self.expelled] {
-            period.set(false, at_ms);
+            period.set_active(false, at_ms);
         }
         set_reasons(&mut self.not_serving, &[], at_ms);
         set_reasons(&mut self.apart, &[], at_ms);
     }
 
-    fn published(&mut self, at_ms: u64, view: &Arc<View>) {
-        self.expelled.set(view.roster.is_removed(view.identity.node), at_ms);
-        self.lacks_wrapping_key.set(view.wrapping_keys().any(|(id, _)| view.wrapping.get(id).is_none()), at_ms);
+    fn record_view(&mut self, at_ms: u64, view: &Arc<View>) {
+        self.expelled.set_active(view.roster.is_removed(view.identity.node), at_ms);
+        self.lacks_wrapping_key
+            .set_active(view.wrapping_keys().any(|(id, _)| view.wrapping.get(id).is_none()), at_ms);
         if self.view.replace(view.clone()).is_some_and(|former| former.pinned.len() != view.pinned.len()) {
-            self.peers_changed.mark(at_ms);
+            self.peers_changed.record_instant(at_ms);
         }
     }
 
-    fn logged(&mut self, at_ms: u64, fact: &Fact) {
+    fn record_fact(&mut self, at_ms: u64, fact: &Fact) {
         match fact {
             Fact::Readiness { reasons } => {
                 set_reasons(&mut self.not_serving, reasons, at_ms);
                 if reasons.is_empty() {
-                    self.startup.set(false, at_ms);
+                    self.startup.set_active(false, at_ms);
                 }
             }
             Fact::Apart { reason } => set_reasons(&mut self.apart, reason.as_slice(), at_ms),
-            Fact::Superseded { .. } => self.superseded.mark(at_ms),
+            Fact::Superseded { .. } => self.superseded.record_instant(at_ms),
             Fact::RoundFailed { with, reason: Some(Reject::Unavailable) } => self.unavailable_peers.push(*with),
             _ => {}
         }
     }
 
     /// Every reason against readiness that the replica has logged, with its period.
-    pub(super) fn reasons(&self) -> impl Iterator<Item = (&'static str, Period)> {
+    pub(super) fn unready_reasons(&self) -> impl Iterator<Item = (&'static str, ActivePeriod)> {
         self.not_serving.iter().chain(&self.apart).map(|(name, period)| (*name, *period))
     }
 
     /// Counts a request against the callers' allowance of lookups if its response suggests that the node asked peers.
-    pub(super) fn count_lookup(&mut self, exchange: &Exchange) {
+    pub(super) fn count_lookup(&mut self, exchange: &HttpExchange) {
         let found_at_once = exchange.reply.as_ref().is_some_and(|reply| match exchange.route() {
             "/readyz" => true,
-            "/introspect" => super::json(reply)["active"] == true,
+            "/introspect" => super::json_body(reply)["active"] == true,
             route => reply.status.is_success() && route != "/revoke" && !route.starts_with("/ui/"),
         });
         if !found_at_once {
             let at_ms = exchange.answered_ms;
             self.lookups_refilled_ms = self.lookups_refilled_ms.max(at_ms) + LOOKUP_REFILL_MS;
             if self.lookups_refilled_ms > at_ms + LOOKUP_BURST * LOOKUP_REFILL_MS {
-                self.lookup_limit.mark(at_ms);
+                self.lookup_limit.record_instant(at_ms);
             }
         }
     }
 }
 
 /// Makes exactly these reasons active.
-fn set_reasons(periods: &mut BTreeMap<&'static str, Period>, active: &[&'static str], at_ms: u64) {
+fn set_reasons(periods: &mut BTreeMap<&'static str, ActivePeriod>, active: &[&'static str], at_ms: u64) {
     for name in active {
         periods.entry(name).or_default();
     }
     for (name, period) in periods {
-        period.set(active.contains(name), at_ms);
+        period.set_active(active.contains(name), at_ms);
     }
 }

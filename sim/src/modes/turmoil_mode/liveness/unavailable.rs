@@ -11,8 +11,8 @@ use symbolon_core::request::{Unavailable, try_from_view};
 
 use super::super::event_loop::TurmoilWorld;
 use super::period::TOLERANCE_MS;
-use super::timeline::Timeline;
-use super::{Exchange, json};
+use super::timeline::NodeTimeline;
+use super::{HttpExchange, json_body};
 use crate::client::api::SYNC;
 use crate::client::http::Reply;
 use crate::runner::SimulatedCluster;
@@ -20,7 +20,8 @@ use crate::runner::SimulatedCluster;
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
 /// The reasons for which a node does not know which tokens were revoked, and therefore introspects none.
-const STALE: [&str; 6] = ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
+const STALE_DATA_REASONS: [&str; 6] =
+    ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
 const FAST_MS: u64 = 10;
@@ -28,21 +29,21 @@ const FAST_MS: u64 = 10;
 const SAMPLE_MS: usize = 1000;
 
 /// Checks a response with a 5xx status.
-pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
+pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) -> Result<()> {
     let Some(reply) = exchange.reply.as_ref().filter(|reply| reply.status.is_server_error()) else { return Ok(()) };
     if exchange.route() == "/readyz" {
         return Ok(());
     }
-    let (timeline, body) = (&world.liveness.nodes[exchange.node], json(reply));
+    let (timeline, body) = (&world.liveness.nodes[exchange.node], json_body(reply));
     let detail = body["error_description"].as_str().or(body["message"].as_str());
     let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
-    let answer = format!("answered {} with {}{detail}", exchange.title(), reply.status.as_u16());
+    let answer = format!("answered {} with {}{detail}", exchange.method_and_path(), reply.status.as_u16());
     ensure!(reply.status == StatusCode::SERVICE_UNAVAILABLE, "{answer}");
     if exchange.route() == SYNC {
         ensure!(rejects_frames(timeline, exchange.asked_ms), "{answer}, although its disk works");
         return Ok(());
     }
-    if exchange.route() == "/introspect" && has_stored_answer(world, exchange) {
+    if exchange.route() == "/introspect" && can_serve_from_stored_state(world, exchange) {
         bail!("{answer} after its disk failed, although it could have responded from stored data");
     }
     let is_explained = has_local_cause(world, exchange) || has_remote_cause(world, exchange, reply);
@@ -71,21 +72,23 @@ pub(super) fn check_peer_refusals(world: &TurmoilWorld, node: usize) -> Result<(
 }
 
 /// Whether the node may have been unable to take part in gossip at some instant since `from_ms`.
-fn rejects_frames(timeline: &Timeline, from_ms: u64) -> bool {
+fn rejects_frames(timeline: &NodeTimeline, from_ms: u64) -> bool {
     let periods = [timeline.unwritten, timeline.disk_failed, timeline.down];
     // After a restore on a new machine, a node exchanges only membership statements.
     let is_verifying = timeline.was_on_new_machine
-        && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.overlaps(from_ms));
-    periods.iter().any(|period| period.overlaps(from_ms)) || is_verifying || timeline.superseded.has_occurred()
+        && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.maybe_active_since(from_ms));
+    periods.iter().any(|period| period.maybe_active_since(from_ms))
+        || is_verifying
+        || timeline.superseded.has_occurred()
 }
 
 /// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
 /// answers that request without a peer at every instant at which the node may have handled it.
-fn has_stored_answer(world: &TurmoilWorld, exchange: &Exchange) -> bool {
+fn can_serve_from_stored_state(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
     let (node, request) = (exchange.node, &exchange.request);
     let timeline = &world.liveness.nodes[node];
     // With a wrong clock, credentials may have been expired at the time of the request that are valid now.
-    if !timeline.disk_failed.covers(exchange.asked_ms) || timeline.had_wrong_clock {
+    if !timeline.disk_failed.always_active_since(exchange.asked_ms) || timeline.had_wrong_clock {
         return false;
     }
     let form = request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
@@ -100,13 +103,13 @@ fn has_stored_answer(world: &TurmoilWorld, exchange: &Exchange) -> bool {
 }
 
 /// Whether the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
-fn has_local_cause(world: &TurmoilWorld, exchange: &Exchange) -> bool {
+fn has_local_cause(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
     let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
-    let mut reasons = timeline.not_serving.iter().filter(|(_, period)| period.overlaps(asked_ms));
-    if timeline.disk_failed.overlaps(asked_ms) || timeline.down.overlaps(asked_ms) {
+    let mut reasons = timeline.not_serving.iter().filter(|(_, period)| period.maybe_active_since(asked_ms));
+    if timeline.disk_failed.maybe_active_since(asked_ms) || timeline.down.maybe_active_since(asked_ms) {
         true
     } else if exchange.route() == "/introspect" {
-        reasons.any(|(reason, _)| STALE.contains(reason) || *reason == "store")
+        reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store")
     } else {
         // A node refuses to issue and to write as soon as it doubts its clock, even before it logs that.
         reasons.next().is_some() || world.liveness.faults.clock
@@ -114,7 +117,7 @@ fn has_local_cause(world: &TurmoilWorld, exchange: &Exchange) -> bool {
 }
 
 /// Whether the response depends on peers, and a fault explains why they did not answer in time.
-fn has_remote_cause(world: &TurmoilWorld, exchange: &Exchange, reply: &Reply) -> bool {
+fn has_remote_cause(world: &TurmoilWorld, exchange: &HttpExchange, reply: &Reply) -> bool {
     let (timeline, plan, asked_ms) = (&world.liveness.nodes[exchange.node], &world.run.plan, exchange.asked_ms);
     // A node cannot tell whether the creator of a new password link has ceased to be an administrator, or has only
     // just become one.
@@ -131,11 +134,11 @@ fn has_remote_cause(world: &TurmoilWorld, exchange: &Exchange, reply: &Reply) ->
     let is_slow = plan.weather.latency.max.ms() + plan.weather.commit.max.ms() > FAST_MS;
     // A round that failed because a peer was still starting delays the next one.
     let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
-    let is_starting = |node: &Timeline| node.startup.overlaps(asked_ms.saturating_sub(round_ms));
+    let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));
     is_slow
         || plan.gossip.part_cells.is_some()
-        || world.liveness.faults.hindered_gossip(asked_ms.saturating_sub(plan.settle_ms()))
+        || world.liveness.faults.may_have_blocked_gossip(asked_ms.saturating_sub(plan.settle_ms()))
         || world.liveness.nodes.iter().any(is_starting)
-        || timeline.lacks_wrapping_key.overlaps(asked_ms)
-        || timeline.lookup_limit.overlaps(asked_ms)
+        || timeline.lacks_wrapping_key.maybe_active_since(asked_ms)
+        || timeline.lookup_limit.maybe_active_since(asked_ms)
 }

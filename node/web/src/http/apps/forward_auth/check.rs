@@ -9,7 +9,9 @@ use axum::response::Response;
 use hyper::header::{COOKIE, SET_COOKIE};
 use hyper::http::request::Parts;
 use metrics::Counter;
-use symbolon_core::apps::forward_auth::{self, AdmissionCache, Check, CheckPath, CheckResult, Verdict};
+use symbolon_core::apps::forward_auth::{
+    self, AdmissionCache, CheckPath, CheckResult, ForwardAuthCheck, ProxyVerdict,
+};
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
@@ -24,7 +26,7 @@ use crate::http::middleware::limit::{LimitKey, Limiter};
 const REPEAT_MS: u64 = 3_600_000;
 
 /// The state that checks share.
-pub(in crate::http) struct Checks {
+pub(in crate::http) struct CheckState {
     /// The weak reference keeps another view from getting the same address.
     admissions: ArcSwap<(Weak<View>, AdmissionCache)>,
     counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
@@ -32,18 +34,18 @@ pub(in crate::http) struct Checks {
     entries: Limiter<(&'static str, String, String)>,
 }
 
-impl Checks {
-    pub(in crate::http) fn new(key: LimitKey) -> Checks {
-        Checks { admissions: ArcSwap::default(), counters: Default::default(), entries: Limiter::new(1, key) }
+impl CheckState {
+    pub(in crate::http) fn new(key: LimitKey) -> CheckState {
+        CheckState { admissions: ArcSwap::default(), counters: Default::default(), entries: Limiter::new(1, key) }
     }
 
     /// Whether an entry of this kind may be written now.
     pub(super) fn is_due(&self, kind: &'static str, id: &str, about: &str, now: Tick) -> bool {
-        self.entries.allows((kind, id.to_owned(), about.to_owned()), REPEAT_MS, now)
+        self.entries.try_acquire((kind, id.to_owned(), about.to_owned()), REPEAT_MS, now)
     }
 
     /// The admissions of exactly this view.
-    fn admissions(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, AdmissionCache)>> {
+    fn admission_cache(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, AdmissionCache)>> {
         let latest = self.admissions.load();
         if std::ptr::eq(latest.0.as_ptr(), Arc::as_ptr(view)) {
             return latest;
@@ -61,17 +63,21 @@ pub(in crate::http) fn is_check(path: &str) -> bool {
 
 /// Answers a request for which [`is_check`] is true. It bypasses the router, because it accepts every method and must
 /// be cheap. No rate limit applies: all checks come from the proxy's address, and no credential here can be guessed.
-pub(in crate::http) async fn check(app: &App, request: Parts) -> Response {
-    let Some(path) = CheckPath::parse(request.uri.path()) else { return response::refusal(CheckResult::BadRequest) };
+pub(in crate::http) async fn handle_check(app: &App, request: Parts) -> Response {
+    let Some(path) = CheckPath::parse(request.uri.path()) else {
+        return response::deny_response(CheckResult::BadRequest);
+    };
     let headers = || path.forwarded(request.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())));
     let outcome = {
         let (view, known) = (app.handle.view(), WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
         if path.checks_public_paths && forward_auth::is_public(&on, &path.app, headers()) {
-            app.meters.count("symbolon_forward_auth_checks_total", [("result", response::PUBLIC)]).increment(1);
-            return with_app_cookies(response::public(&request.headers), &request);
+            app.meters
+                .labeled_counter("symbolon_forward_auth_checks_total", [("result", response::PUBLIC)])
+                .increment(1);
+            return with_app_cookies(response::allow_public_path(&request.headers), &request);
         }
-        match forward_auth::check(&on, &app.checks.admissions(&view).1, &path.app, headers()) {
+        match forward_auth::check(&on, &app.checks.admission_cache(&view).1, &path.app, headers()) {
             Outcome::Done { answer, .. } => Some(answer),
             Outcome::Missing(..) | Outcome::Work(_) => None,
         }
@@ -79,13 +85,13 @@ pub(in crate::http) async fn check(app: &App, request: Parts) -> Response {
     let verdict = match outcome {
         Some(verdict) => verdict,
         None => {
-            let question = Check { app: path.app.to_string(), headers: headers().collect() };
-            let answer = Box::pin(app.ask_replica(caller(&request), question, None)).await;
-            answer.map_or(Verdict::Refused(CheckResult::Unavailable), |(verdict, _)| verdict)
+            let question = ForwardAuthCheck { app: path.app.to_string(), headers: headers().collect() };
+            let answer = Box::pin(app.execute_on_replica(caller(&request), question, None)).await;
+            answer.map_or(ProxyVerdict::Refused(CheckResult::Unavailable), |(verdict, _)| verdict)
         }
     };
-    record(app, &request, &path, &verdict);
-    let mut response = response::of_verdict(verdict, path.relays_redirects, &request.headers);
+    record_check(app, &request, &path, &verdict);
+    let mut response = response::check_response(verdict, path.relays_redirects, &request.headers);
     if path.ingress_host.is_some() {
         // The sign-in starts at the site's own path, so this cookie would never be used or deleted.
         response.headers_mut().remove(SET_COOKIE);
@@ -107,12 +113,12 @@ fn caller(request: &Parts) -> Actor {
 }
 
 /// Counts a check, and writes the audit and log entries that are due.
-fn record(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &Verdict) {
+fn record_check(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &ProxyVerdict) {
     let (id, result) = (&*path.app, verdict.result());
-    let counter = || app.meters.count("symbolon_forward_auth_checks_total", [("result", result.name())]);
+    let counter = || app.meters.labeled_counter("symbolon_forward_auth_checks_total", [("result", result.name())]);
     app.checks.counters[result as usize].get_or_init(counter).increment(1);
     let is_due = |kind, user: &str| app.checks.is_due(kind, id, user, app.clock.now().tick);
-    if let Verdict::Session(user) | Verdict::AppPassword(user, _) = verdict
+    if let ProxyVerdict::Session(user) | ProxyVerdict::AppPassword(user, _) = verdict
         && user.lacks_groups
         && is_due("groups", "")
     {
@@ -122,12 +128,12 @@ fn record(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &Verdict) {
         );
     }
     match verdict {
-        Verdict::AppPassword(_, user) if is_due(result.name(), user) => {
-            app.note(&Actor::User(user.to_string()), forward_auth::ListSite::NAME, id.to_owned());
+        ProxyVerdict::AppPassword(_, user) if is_due(result.name(), user) => {
+            app.audit_event(&Actor::User(user.to_string()), forward_auth::ListSite::NAME, id.to_owned());
         }
-        Verdict::WrongPassword { user, denial } => match denial {
+        ProxyVerdict::WrongPassword { user, denial } => match denial {
             AppPasswordDenial::Denied(why) if is_due(why.name(), user) => {
-                app.note_refusal(&Actor::User(user.clone()), Authorize::NAME, id.to_owned(), why.name());
+                app.audit_refusal(&Actor::User(user.clone()), Authorize::NAME, id.to_owned(), why.name());
             }
             AppPasswordDenial::Denied(_) => {}
             _ => {
@@ -135,12 +141,12 @@ fn record(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &Verdict) {
                 let known = if app.handle.view().user(user).is_some() { user.as_str() } else { "" };
                 if is_due(denial.name(), known) {
                     let why = format!("the app password for {id} is incorrect, expired or revoked");
-                    app.note_refusal(&caller(request), LogIn::NAME, user.clone(), &why);
+                    app.audit_refusal(&caller(request), LogIn::NAME, user.clone(), &why);
                 }
             }
         },
         // Only existing apps are logged, for the same reason.
-        Verdict::Refused(CheckResult::WrongSite | CheckResult::OriginConflict | CheckResult::BadRequest)
+        ProxyVerdict::Refused(CheckResult::WrongSite | CheckResult::OriginConflict | CheckResult::BadRequest)
             if app.handle.view().get::<Client>(id).is_some_and(|app| app.protocol() == AppProtocol::ForwardAuth)
                 && is_due(result.name(), "") =>
         {

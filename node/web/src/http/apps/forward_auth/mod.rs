@@ -7,11 +7,11 @@ mod site;
 use symbolon_core::request::WriteConcern;
 use symbolon_core::state::{Client, View};
 
-pub(in crate::http) use self::check::{Checks, check, is_check};
+pub(in crate::http) use self::check::{CheckState, handle_check, is_check};
 use crate::http::App;
 use crate::http::middleware::read::brief_wait;
 use crate::http::middleware::routing::{Routes, get};
-use crate::recipes::Values;
+use crate::recipes::RecipeValues;
 
 /// The check endpoints are not routed: see [`check`].
 pub(super) fn routes() -> Routes {
@@ -19,12 +19,12 @@ pub(super) fn routes() -> Routes {
         .route("/.symbolon/sign-in", get(site::sign_in))
         .route("/.symbolon/callback", get(site::callback))
         .route("/.symbolon/logout", get(site::logout).post(site::logout))
-        .route("/ui/sign-in/expired", get(site::expired))
+        .route("/ui/sign-in/expired", get(site::expired_page))
 }
 
-/// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, _view: &View, _id: &str, _client: &Client) -> Values {
-    Values::new()
+/// The values for an app's settings that only a node knows. See [`super::node_values`].
+pub(super) fn node_values(_app: &App, _view: &View, _id: &str, _client: &Client) -> RecipeValues {
+    RecipeValues::new()
 }
 
 impl App {

@@ -7,11 +7,11 @@ use hyper::header::{
     WWW_AUTHENTICATE,
 };
 use hyper::{HeaderMap, StatusCode};
-use symbolon_core::apps::forward_auth::{CheckResult, RemoteUser, SiteCookie, Verdict};
+use symbolon_core::apps::forward_auth::{CheckResult, ProxyVerdict, RemoteUser, SiteCookie};
 
 use crate::http::pages::response::see_other;
 
-const RESULT: HeaderName = HeaderName::from_static("symbolon-result");
+const RESULT_HEADER: HeaderName = HeaderName::from_static("symbolon-result");
 const REMOTE_USER: HeaderName = HeaderName::from_static("remote-user");
 const REMOTE_NAME: HeaderName = HeaderName::from_static("remote-name");
 const REMOTE_EMAIL: HeaderName = HeaderName::from_static("remote-email");
@@ -22,27 +22,30 @@ const ENVOY_REMOVALS: HeaderName = HeaderName::from_static("x-envoy-auth-headers
 pub(super) const PUBLIC: &str = "public";
 
 /// The response to a check with these request headers.
-pub(super) fn of_verdict(verdict: Verdict, relays_redirects: bool, request: &HeaderMap) -> Response {
+pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, request: &HeaderMap) -> Response {
     let result = verdict.result();
-    let challenged = || with_header(refusal(result), WWW_AUTHENTICATE, "Basic realm=\"Symbolon\", charset=\"UTF-8\"");
+    let challenged =
+        || with_header(deny_response(result), WWW_AUTHENTICATE, "Basic realm=\"Symbolon\", charset=\"UTF-8\"");
     match verdict {
-        Verdict::Session(user) => with_authorization(admission(user, result), request),
-        Verdict::AppPassword(user, _) => with_header(admission(user, result), ENVOY_REMOVALS, "authorization"),
-        Verdict::SignIn(cookie, location) => {
-            let mut response = with_header(redirect(&location, [cookie]), RESULT, result.name());
+        ProxyVerdict::Session(user) => with_authorization(allow_response(user, result), request),
+        ProxyVerdict::AppPassword(user, _) => {
+            with_header(allow_response(user, result), ENVOY_REMOVALS, "authorization")
+        }
+        ProxyVerdict::SignIn(cookie, location) => {
+            let mut response = with_header(redirect(&location, [cookie]), RESULT_HEADER, result.name());
             if !relays_redirects {
                 *response.status_mut() = StatusCode::UNAUTHORIZED;
             }
             response
         }
-        Verdict::Unauthenticated { has_challenge: true } | Verdict::WrongPassword { .. } => challenged(),
-        Verdict::Unauthenticated { has_challenge: false } | Verdict::Refused(_) => refusal(result),
+        ProxyVerdict::Unauthenticated { has_challenge: true } | ProxyVerdict::WrongPassword { .. } => challenged(),
+        ProxyVerdict::Unauthenticated { has_challenge: false } | ProxyVerdict::Refused(_) => deny_response(result),
     }
 }
 
 /// Admits a request for a public path, without identity headers.
-pub(super) fn public(request: &HeaderMap) -> Response {
-    with_authorization([(RESULT, PUBLIC), (CACHE_CONTROL, "no-store")].into_response(), request)
+pub(super) fn allow_public_path(request: &HeaderMap) -> Response {
+    with_authorization([(RESULT_HEADER, PUBLIC), (CACHE_CONTROL, "no-store")].into_response(), request)
 }
 
 fn with_authorization(mut response: Response, request: &HeaderMap) -> Response {
@@ -50,13 +53,13 @@ fn with_authorization(mut response: Response, request: &HeaderMap) -> Response {
     response
 }
 
-fn admission(RemoteUser { user, name, email, groups, .. }: RemoteUser, result: CheckResult) -> Response {
+fn allow_response(RemoteUser { user, name, email, groups, .. }: RemoteUser, result: CheckResult) -> Response {
     let mut headers = HeaderMap::with_capacity(9);
     for (header, text) in [(REMOTE_USER, user), (REMOTE_NAME, name), (REMOTE_EMAIL, email), (REMOTE_GROUPS, groups)] {
-        let Ok(value) = HeaderValue::try_from(text) else { return refusal(CheckResult::Denied) };
+        let Ok(value) = HeaderValue::try_from(text) else { return deny_response(CheckResult::Denied) };
         headers.insert(header, value);
     }
-    headers.insert(RESULT, HeaderValue::from_static(result.name()));
+    headers.insert(RESULT_HEADER, HeaderValue::from_static(result.name()));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     let mut response = Response::new(Body::empty());
     *response.headers_mut() = headers;
@@ -86,13 +89,13 @@ pub(super) fn redirect(location: &str, cookies: impl IntoIterator<Item = SiteCoo
 }
 
 /// Every refusal is 401, 403 or 503, because nginx treats any other status as a failure of the node.
-pub(super) fn refusal(result: CheckResult) -> Response {
+pub(super) fn deny_response(result: CheckResult) -> Response {
     let status = match result {
         CheckResult::Unauthenticated | CheckResult::WrongPassword => StatusCode::UNAUTHORIZED,
         CheckResult::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::FORBIDDEN,
     };
-    let headers = [(RESULT, result.name()), (CACHE_CONTROL, "no-store")];
+    let headers = [(RESULT_HEADER, result.name()), (CACHE_CONTROL, "no-store")];
     let response = (status, headers, format!("{}\n", explanation(result))).into_response();
     if result == CheckResult::Unavailable { with_header(response, RETRY_AFTER, "1") } else { response }
 }

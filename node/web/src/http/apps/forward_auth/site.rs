@@ -16,7 +16,7 @@ use symbolon_core::state::{Client, SiteOrigin};
 use symbolon_core::uri;
 use symbolon_server_base::runtime::task;
 
-use super::response::{of_verdict, redirect, refusal};
+use super::response::{check_response, deny_response, redirect};
 use crate::http::App;
 use crate::http::pages::PageContext;
 use crate::http::pages::problem::problem_page;
@@ -25,7 +25,7 @@ pub(super) async fn sign_in(State(app): State<Arc<App>>, RawQuery(query): RawQue
     let (view, known) = (app.handle.view(), WorkResults::default());
     let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
     let started = start_sign_in(&on, &query.unwrap_or_default(), &headers.iter().collect());
-    started.map_or_else(refusal, |verdict| of_verdict(verdict, true, &headers))
+    started.map_or_else(deny_response, |verdict| check_response(verdict, true, &headers))
 }
 
 pub(super) async fn callback(
@@ -35,31 +35,32 @@ pub(super) async fn callback(
     headers: HeaderMap,
 ) -> Response {
     let question = Callback { query: query.unwrap_or_default().into(), headers: headers.iter().collect() };
-    let answer = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await;
-    let count =
-        |outcome| app.meters.count("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1);
+    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let count = |outcome| {
+        app.meters.labeled_counter("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1)
+    };
     match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(CallbackResult::Continue { location, cookies, listing }) => {
             if let Some(listing) = listing {
                 count(symbolon_server_base::telemetry::OK);
-                audit(&app, &listing);
+                audit_sign_in(&app, &listing);
                 list(&app, *listing);
             }
             redirect(&location, cookies)
         }
         Ok(CallbackResult::Failed(site)) => {
             count("expired");
-            redirect(&at_issuer(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
+            redirect(&issuer_url(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
         }
-        Err(result) => refusal(result),
+        Err(result) => deny_response(result),
     }
 }
 
 /// A client can repeat a callback while its code is valid, so a session's entries for an app are rate-limited.
-fn audit(app: &App, listing: &ListSite) {
+fn audit_sign_in(app: &App, listing: &ListSite) {
     let (id, session) = (listing.subject(), format!("{:032x}", u128::from_be_bytes(listing.sid())));
     if app.checks.is_due(ListSite::NAME, &id, &session, app.clock.now().tick) {
-        app.note(&Actor::User(listing.user().to_owned()), ListSite::NAME, id);
+        app.audit_event(&Actor::User(listing.user().to_owned()), ListSite::NAME, id);
     }
 }
 
@@ -67,7 +68,7 @@ fn audit(app: &App, listing: &ListSite) {
 fn list(app: &App, listing: ListSite) {
     let (handle, actor) = (app.handle.clone(), Actor::User(listing.user().to_owned()));
     task::spawn(async move {
-        if let Err(unavailable) = handle.ask(actor, listing, None).await {
+        if let Err(unavailable) = handle.request(actor, listing, None).await {
             tracing::debug!(%unavailable, "could not add an app to the user's session list");
         }
     });
@@ -80,29 +81,29 @@ pub(super) async fn logout(
     headers: HeaderMap,
 ) -> Response {
     let question = SignOutAtSite { headers: headers.iter().collect() };
-    let answer = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
     let deletion = match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(SiteSignOut::End(session, deletion)) => {
             let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-            let ended = app.ask(Actor::User(session.user.clone()), question, app.sign_out_concern()).await;
+            let ended = app.execute(Actor::User(session.user.clone()), question, app.sign_out_concern()).await;
             if !matches!(ended, Ok((Ok(()), _))) {
-                return refusal(CheckResult::Unavailable);
+                return deny_response(CheckResult::Unavailable);
             }
             app.notify_logout(session.sid);
             Some(deletion)
         }
         Ok(SiteSignOut::Confirm) => None,
-        Err(result) => return refusal(result),
+        Err(result) => return deny_response(result),
     };
-    redirect(&at_issuer(&app, "/ui/sign-out"), deletion)
+    redirect(&issuer_url(&app, "/ui/sign-out"), deletion)
 }
 
-fn at_issuer(app: &App, path: &str) -> String {
+fn issuer_url(app: &App, path: &str) -> String {
     format!("{}{path}", app.handle.view().config.issuer.trim_end_matches('/'))
 }
 
 /// The page links only to sites that an app protects.
-pub(super) async fn expired(app: PageContext, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn expired_page(app: PageContext, RawQuery(query): RawQuery) -> Response {
     let (view, text) = (app.handle.view(), &app.text.problem);
     let form = Form::parse(query.unwrap_or_default().as_bytes()).unwrap_or_default();
     let site = form.get("site").and_then(SiteOrigin::parse);

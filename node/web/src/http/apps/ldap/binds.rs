@@ -17,22 +17,22 @@ use symbolon_server_base::runtime::task;
 use tokio::sync::Semaphore;
 
 use crate::http::App;
-use crate::http::login::guesses::{GUESS_REFILL_MS, GUESSES};
+use crate::http::login::guesses::{GUESS_BURST, GUESS_REFILL_MS};
 use crate::http::middleware::limit::Limiter;
 
 /// Account passwords that are checked at one time. This leaves most of the hashing queue to browsers, and is less than
-/// [`GUESSES`], so that concurrent correct binds cannot reserve all of a user's attempts.
+/// [`GUESS_BURST`], so that concurrent correct binds cannot reserve all of a user's attempts.
 const CONCURRENT_CHECKS: usize = 8;
 /// The longest wait for one of these places.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Mail clients bind constantly, so one user's successful binds to one app are recorded no more often than this.
 const AUDIT_INTERVAL_MS: u64 = 3_600_000;
 
-const BUSY: LdapResult = ResultCode::Busy.with("too many requests are pending: try again later");
+const BUSY: LdapResult = ResultCode::Busy.with_message("too many requests are pending: try again later");
 const RATE_LIMITED: LdapResult = ResultCode::InvalidCredentials
-    .with("too many incorrect passwords for this user: wait a few minutes, or use an app password");
+    .with_message("too many incorrect passwords for this user: wait a few minutes, or use an app password");
 
-pub(super) struct Binds {
+pub(super) struct BindHandler {
     app: Arc<App>,
     checks: Semaphore,
     /// Failed binds with an account password, by user.
@@ -43,9 +43,9 @@ pub(super) struct Binds {
 
 /// A bind, and whether its password has been checked. The response cannot show that: a node that cannot ask
 /// its peers for a newer password is unavailable after a wrong one.
-struct Attempt(Bind, Arc<AtomicBool>);
+struct BindAttempt(Bind, Arc<AtomicBool>);
 
-impl Question for Attempt {
+impl Question for BindAttempt {
     type Answer = <Bind as Question>::Answer;
 
     const NAME: &'static str = Bind::NAME;
@@ -69,36 +69,36 @@ impl Question for Attempt {
     }
 }
 
-impl Authenticate for Binds {
+impl Authenticate for BindHandler {
     fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> BoxFuture<Result<Binding, LdapResult>> {
         Box::pin(task::for_client(Some(caller), None, async move {
             let actor = Actor::Anonymous(caller.to_string());
             match bind.guessed_name().map(|name| self.app.handle.view().resolve_login_name(name)) {
-                Some(user) => self.guess(&actor, bind, user).await,
-                None => self.check(&actor, Attempt(bind, Arc::default())).await,
+                Some(user) => self.check_account_password(&actor, bind, user).await,
+                None => self.check_bind(&actor, BindAttempt(bind, Arc::default())).await,
             }
         }))
     }
 }
 
-impl Binds {
-    pub(super) fn new(app: Arc<App>) -> Binds {
+impl BindHandler {
+    pub(super) fn new(app: Arc<App>) -> BindHandler {
         let key = app.guesses.key();
-        let (failures, recorded) = (Limiter::new(GUESSES, key), Limiter::new(1, key));
-        Binds { app, checks: Semaphore::new(CONCURRENT_CHECKS), failures, recorded }
+        let (failures, recorded) = (Limiter::new(GUESS_BURST, key), Limiter::new(1, key));
+        BindHandler { app, checks: Semaphore::new(CONCURRENT_CHECKS), failures, recorded }
     }
 
     /// Checks an account password. A correct one also counts if the bind fails, or the limit would reveal it.
-    async fn guess(&self, actor: &Actor, bind: Bind, user: Arc<str>) -> Result<Binding, LdapResult> {
+    async fn check_account_password(&self, actor: &Actor, bind: Bind, user: Arc<str>) -> Result<Binding, LdapResult> {
         let _place = tokio::time::timeout(QUEUE_TIMEOUT, self.checks.acquire()).await.map_err(|_| BUSY)?;
-        let (refill_ms, now) = (GUESS_REFILL_MS * self.app.nodes(), self.app.clock.now().tick);
-        if !enforce(Mutant::LdapGuessesUnlimited, self.failures.allows(user.clone(), refill_ms, now)) {
-            self.note_failure(actor, &bind.dn, RATE_LIMITED.message);
+        let (refill_ms, now) = (GUESS_REFILL_MS * self.app.node_count(), self.app.clock.now().tick);
+        if !enforce(Mutant::LdapGuessesUnlimited, self.failures.try_acquire(user.clone(), refill_ms, now)) {
+            self.record_failure(actor, &bind.dn, RATE_LIMITED.message);
             return Err(RATE_LIMITED);
         }
         let was_checked = Arc::new(AtomicBool::new(false));
         let (password, started) = (bind.password.clone(), self.app.clock.micros());
-        let outcome = self.check(actor, Attempt(bind, was_checked.clone())).await;
+        let outcome = self.check_bind(actor, BindAttempt(bind, was_checked.clone())).await;
         if outcome.is_ok() || !was_checked.load(Ordering::Relaxed) {
             self.failures.refund(&user, refill_ms);
         } else {
@@ -107,49 +107,53 @@ impl Binds {
         outcome
     }
 
-    async fn check(&self, actor: &Actor, attempt: Attempt) -> Result<Binding, LdapResult> {
+    async fn check_bind(&self, actor: &Actor, attempt: BindAttempt) -> Result<Binding, LdapResult> {
         let (app, dn) = (&self.app, attempt.0.dn.clone());
         let unavailable = |cause| if cause == Unavailable::Busy { BUSY } else { LdapResult::UNAVAILABLE };
-        let outcome = match app.ask(actor.clone(), attempt, None).await.map_err(unavailable)?.0 {
-            Ok(unconfirmed) => app.ask(actor.clone(), ConfirmBind(unconfirmed), None).await.map_err(unavailable)?.0,
+        let outcome = match app.execute(actor.clone(), attempt, None).await.map_err(unavailable)?.0 {
+            Ok(unconfirmed) => {
+                app.execute(actor.clone(), ConfirmBind(unconfirmed), None).await.map_err(unavailable)?.0
+            }
             Err(fault) => Err(fault),
         };
         match (&outcome, &dn) {
-            (Ok(binding), _) => self.note_success(binding),
+            (Ok(binding), _) => self.record_success(binding),
             (Err(BindFault::Denied(user, reason)), Dn::InApp(id, _)) => {
-                app.note_refusal(&Actor::User(user.to_string()), Authorize::NAME, id.clone(), reason.name());
+                app.audit_refusal(&Actor::User(user.to_string()), Authorize::NAME, id.clone(), reason.name());
             }
-            (Err(fault), _) => reason(fault).into_iter().for_each(|why| self.note_failure(actor, &dn, &why)),
+            (Err(fault), _) => {
+                failure_reason(fault).into_iter().for_each(|why| self.record_failure(actor, &dn, &why))
+            }
         }
         outcome.map_err(|fault| fault.result())
     }
 
-    fn note_success(&self, binding: &Binding) {
+    fn record_success(&self, binding: &Binding) {
         let (app, id) = (&self.app, binding.app());
         if let Some(user) = binding.user()
-            && self.recorded.allows((user.clone(), id.to_owned()), AUDIT_INTERVAL_MS, app.clock.now().tick)
+            && self.recorded.try_acquire((user.clone(), id.to_owned()), AUDIT_INTERVAL_MS, app.clock.now().tick)
         {
-            app.note(&Actor::User(user.to_string()), ConfirmBind::NAME, id.to_owned());
+            app.audit_event(&Actor::User(user.to_string()), ConfirmBind::NAME, id.to_owned());
         }
     }
 
     /// A user's failed bind is recorded as a failed sign-in, and any other as a failure of the app.
-    fn note_failure(&self, actor: &Actor, dn: &Dn, problem: &str) {
+    fn record_failure(&self, actor: &Actor, dn: &Dn, problem: &str) {
         let view = self.app.handle.view();
         match dn {
             Dn::InApp(id, TreePosition::User(name)) => {
                 let app = audit_client_id(&view, id);
                 let why = format!("the LDAP bind for the app {app} failed: {problem}");
-                self.app.note_refusal(actor, LogIn::NAME, audit_user_name(&view, name), &why);
+                self.app.audit_refusal(actor, LogIn::NAME, audit_user_name(&view, name), &why);
             }
-            Dn::InApp(id, _) => self.app.note_refusal(actor, ConfirmBind::NAME, audit_client_id(&view, id), problem),
-            Dn::Root | Dn::Foreign => self.app.note_refusal(actor, ConfirmBind::NAME, String::new(), problem),
+            Dn::InApp(id, _) => self.app.audit_refusal(actor, ConfirmBind::NAME, audit_client_id(&view, id), problem),
+            Dn::Root | Dn::Foreign => self.app.audit_refusal(actor, ConfirmBind::NAME, String::new(), problem),
         }
     }
 }
 
 /// The reason that the audit log gives for a failed bind; `None` if the node is at fault.
-fn reason(fault: &BindFault) -> Option<String> {
+fn failure_reason(fault: &BindFault) -> Option<String> {
     let text = match fault {
         BindFault::Unavailable | BindFault::AppPassword(AppPasswordDenial::NotReady) => return None,
         BindFault::Login(fault) => return Some(fault.to_string()),

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use symbolon_core::state::{Client, View};
 use symbolon_server_base::ldap::Backend;
 
-use self::binds::Binds;
+use self::binds::BindHandler;
 use crate::http::middleware::routing::Routes;
 use crate::http::{App, Responder, ops};
-use crate::recipes::Values;
+use crate::recipes::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -18,7 +18,7 @@ pub(super) fn routes() -> Routes {
 
 /// The values for an app's settings that only a node knows: `urls` has the URLs of all members that serve LDAP, ordered
 /// by node name and separated by spaces. `acme` is present if nodes may present a public certificate instead of their own.
-pub(super) fn facts(app: &App, view: &View, _id: &str, _client: &Client) -> Values {
+pub(super) fn node_values(app: &App, view: &View, _id: &str, _client: &Client) -> RecipeValues {
     let peers = view.pinned.keys().filter_map(|peer| view.nodes.get(peer));
     let peers = peers.map(|record| (&*record.name, &*record.ldap_url));
     let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.ldap_url)]).collect();
@@ -31,8 +31,8 @@ pub(super) fn facts(app: &App, view: &View, _id: &str, _client: &Client) -> Valu
             urls.push(url);
         }
     }
-    let mut facts = Values::from([("urls".to_owned(), urls.join(" "))]);
-    if ops::acme(app).is_some_and(|acme| acme.settings.acme.enabled) {
+    let mut facts = RecipeValues::from([("urls".to_owned(), urls.join(" "))]);
+    if ops::acme_state(app).is_some_and(|acme| acme.settings.acme.enabled) {
         facts.insert("acme".to_owned(), true.to_string());
     }
     facts
@@ -49,7 +49,7 @@ impl Responder {
             blocking_pool: app.blocking_pool.clone(),
             callers: app.callers.clone(),
             tls: app.tls.clone(),
-            authenticator: Arc::new(Binds::new(app.clone())),
+            authenticator: Arc::new(BindHandler::new(app.clone())),
         }
     }
 }

@@ -4,15 +4,15 @@ use symbolon_core::state::{Client, View};
 
 use crate::http::App;
 use crate::http::middleware::routing::Routes;
-use crate::recipes::Values;
+use crate::recipes::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
 }
 
-/// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, view: &View, id: &str, client: &Client) -> Values {
-    let mut facts = Values::from([("mcp_issuer".to_owned(), view.config.issuer.clone())]);
+/// The values for an app's settings that only a node knows. See [`super::node_values`].
+pub(super) fn node_values(_app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
+    let mut facts = RecipeValues::from([("mcp_issuer".to_owned(), view.config.issuer.clone())]);
     let servers = view.mcp_servers_at(client.mcp_resource.as_deref().unwrap_or_default());
     let others: Vec<&str> = servers.into_iter().map(|(other, _)| other).filter(|other| *other != id).collect();
     if !others.is_empty() {

@@ -17,21 +17,21 @@ use symbolon_core::time::Wall;
 use crate::http::middleware::read::PathParams;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
-use crate::recipes::Values;
+use crate::recipes::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/saml/{id}/metadata", get(metadata))
-        .route("/saml/{id}/certificate", get(certificate))
-        .route("/saml/{id}/sso", get(sign_on::by_redirect).post(sign_on::by_post))
-        .route("/saml/{id}/login", get(sign_on::unsolicited))
-        .route("/saml/{id}/continue", get(sign_on::resume))
+        .route("/saml/{id}/metadata", get(serve_metadata))
+        .route("/saml/{id}/certificate", get(serve_certificate))
+        .route("/saml/{id}/sso", get(sign_on::redirect_binding).post(sign_on::post_binding))
+        .route("/saml/{id}/login", get(sign_on::idp_initiated))
+        .route("/saml/{id}/continue", get(sign_on::resume_sign_on))
 }
 
-/// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, view: &View, id: &str, _client: &Client) -> Values {
-    let Some(IdentityProvider { metadata, certificates, fingerprint }) = IdentityProvider::of(view, id) else {
-        return Values::new();
+/// The values for an app's settings that only a node knows. See [`super::node_values`].
+pub(super) fn node_values(_app: &App, view: &View, id: &str, _client: &Client) -> RecipeValues {
+    let Some(IdentityProvider { metadata, certificates, fingerprint }) = IdentityProvider::for_app(view, id) else {
+        return RecipeValues::new();
     };
     let certificates = ["certificate", "published_certificate"].into_iter().zip(certificates);
     let facts = [("metadata", metadata), ("fingerprint", fingerprint)].into_iter().chain(certificates);
@@ -55,34 +55,34 @@ pub(in crate::http) fn alarms(view: &View, now: Wall) -> Vec<(&'static str, Stri
     distinct.into_iter().map(|(name, detail)| (name, detail.to_owned())).collect()
 }
 
-async fn provider(app: &App, peer: SocketAddr, id: String) -> Result<IdentityProvider, ApiError> {
+async fn identity_provider(app: &App, peer: SocketAddr, id: String) -> Result<IdentityProvider, ApiError> {
     // A stale node could publish a certificate that has since been replaced.
     if !app.handle.view().may(Activity::Issue(app.clock.now())) {
         return Err(Unavailable::Down("this node is not ready".into()).into());
     }
     let question = ReadIdentityProvider { app: id.clone() };
-    let (provider, _) = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await?;
+    let (provider, _) = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await?;
     provider.ok_or_else(|| Refusal::not_found("SAML app", id).into())
 }
 
-fn document(content_type: &'static str, body: String) -> Response {
+fn document_response(content_type: &'static str, body: String) -> Response {
     let headers = [(CONTENT_TYPE, content_type), (CACHE_CONTROL, "no-cache"), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
     (headers, body).into_response()
 }
 
-async fn metadata(
+async fn serve_metadata(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
 ) -> Result<Response, ApiError> {
-    Ok(document("application/samlmetadata+xml", provider(&app, peer, id).await?.metadata))
+    Ok(document_response("application/samlmetadata+xml", identity_provider(&app, peer, id).await?.metadata))
 }
 
-async fn certificate(
+async fn serve_certificate(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
 ) -> Result<Response, ApiError> {
-    let signing = provider(&app, peer, id).await?.certificates.into_iter().next();
-    Ok(document("application/x-pem-file", signing.unwrap_or_default()))
+    let signing = identity_provider(&app, peer, id).await?.certificates.into_iter().next();
+    Ok(document_response("application/x-pem-file", signing.unwrap_or_default()))
 }

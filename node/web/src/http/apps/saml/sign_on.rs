@@ -13,7 +13,7 @@ use symbolon_core::state::Client;
 use symbolon_core::uri;
 
 use crate::http::login::pending;
-use crate::http::login::session::cookie_of;
+use crate::http::login::session::read_session_cookie;
 use crate::http::login::sign_in_pages::{retry_page, return_to_app};
 use crate::http::middleware::read::{self, BodyError, FormFields, PathParams};
 use crate::http::pages::PageContext;
@@ -33,7 +33,7 @@ struct SignOnRequest {
 }
 
 /// The HTTP-Redirect binding.
-pub(super) async fn by_redirect(
+pub(super) async fn redirect_binding(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
@@ -41,7 +41,7 @@ pub(super) async fn by_redirect(
     headers: HeaderMap,
 ) -> Response {
     let visit = SignOnRequest::new(app, peer, id);
-    match visit.accept(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
+    match visit.validate_request(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
         Ok(query) => visit.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
     }
@@ -49,7 +49,7 @@ pub(super) async fn by_redirect(
 
 /// The HTTP-POST binding. Browsers send no `SameSite=Lax` cookie with a form from another site, so this continues with
 /// a `GET` request.
-pub(super) async fn by_post(
+pub(super) async fn post_binding(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
@@ -61,14 +61,14 @@ pub(super) async fn by_post(
         Err(BodyError::TooLarge) => return visit.reject(ParseError::TooLarge),
         Err(_) => return visit.reject(ParseError::Encoding),
     };
-    match visit.accept(&form, Some(Binding::Post)).await {
+    match visit.validate_request(&form, Some(Binding::Post)).await {
         Ok(query) => see_other(&visit.app.site().at(&format!("/saml/{}/continue?{query}", uri::encode(&visit.id)))),
         Err(rejection) => *rejection,
     }
 }
 
 /// An IdP-initiated sign-in.
-pub(super) async fn unsolicited(
+pub(super) async fn idp_initiated(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
@@ -76,14 +76,14 @@ pub(super) async fn unsolicited(
     headers: HeaderMap,
 ) -> Response {
     let visit = SignOnRequest::new(app, peer, id);
-    match visit.accept(query.unwrap_or_default().as_bytes(), None).await {
+    match visit.validate_request(query.unwrap_or_default().as_bytes(), None).await {
         Ok(query) => visit.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
     }
 }
 
 /// Continues after the sign-in pages, or after the HTTP-POST binding.
-pub(super) async fn resume(
+pub(super) async fn resume_sign_on(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(id): PathParams,
@@ -99,7 +99,7 @@ impl SignOnRequest {
     }
 
     /// Validates the parameters, and returns the query of the sign-in. Without a binding, there is no `AuthnRequest`.
-    async fn accept(&self, parameters: &[u8], binding: Option<Binding>) -> Result<String, Box<Response>> {
+    async fn validate_request(&self, parameters: &[u8], binding: Option<Binding>) -> Result<String, Box<Response>> {
         let fields = FormFields::parse(parameters).map_err(|_| self.reject(ParseError::Encoding))?;
         let parse = |binding| match fields.all("SAMLRequest").collect::<Vec<_>>()[..] {
             [encoded] => parse_request(encoded, binding),
@@ -108,8 +108,8 @@ impl SignOnRequest {
         let request = binding.map(parse).transpose().map_err(|error| self.reject(error))?;
         let relay_state = fields.get("RelayState").map(str::to_owned);
         let question = AcceptRequest { app: self.id.clone(), request, relay_state };
-        match self.app.ask(self.actor.clone(), question, None).await {
-            Ok((answer, _)) => answer.map_err(|answer| self.page(&answer).into()),
+        match self.app.execute(self.actor.clone(), question, None).await {
+            Ok((outcome, _)) => outcome.map_err(|outcome| self.authorization_page(&outcome).into()),
             // Reloading by itself would turn a form into a request without parameters.
             Err(unavailable) => Err(unavailable_page(&self.app, &unavailable.to_string()).into()),
         }
@@ -117,14 +117,14 @@ impl SignOnRequest {
 
     async fn sign_on(&self, query: String, headers: &HeaderMap) -> Response {
         let app = &self.app;
-        let question = SignOn { app: self.id.clone(), query, cookie: cookie_of(app, headers) };
-        match app.ask(self.actor.clone(), question, None).await {
+        let request = SignOn { app: self.id.clone(), query, cookie: read_session_cookie(app, headers) };
+        match app.execute(self.actor.clone(), request, None).await {
             Ok((SignOnStep::Respond(response), _)) => self.respond(*response).await,
-            Ok((SignOnStep::Page(answer), _)) => self.page(&answer),
+            Ok((SignOnStep::Page(outcome), _)) => self.authorization_page(&outcome),
             Ok((SignOnStep::NoNameId { app: name, user, source }, _)) => {
                 let text = &app.text.saml;
                 let why = "the user lacks the value that the app's saml_name_id requires";
-                self.deny(&user, why);
+                self.record_denial(&user, why);
                 let lead = match source {
                     NameIdSource::Email => text.needs_email(&name, app.site().at("/ui/account")),
                     NameIdSource::Claim => text.needs_identifier(&name),
@@ -140,43 +140,43 @@ impl SignOnRequest {
         let (app, status, user) = (&self.app, response.status, response.user.clone());
         let form = app.signing_queue.sign(true, || response.sign(&app.crypto)).await;
         if let Authorization::Post { .. } = form {
-            self.count(status.name());
+            self.count_sign_in(status.name());
             if let Some(problem) = status.problem() {
-                app.note_rejected_request(&self.actor, &self.id, problem.to_owned());
+                app.audit_rejected_request(&self.actor, &self.id, problem.to_owned());
             }
             if let Some(user) = user {
-                app.note(&Actor::User(user), SignOn::NAME, self.id.clone());
+                app.audit_event(&Actor::User(user), SignOn::NAME, self.id.clone());
             }
         }
-        self.page(&form)
+        self.authorization_page(&form)
     }
 
-    fn page(&self, answer: &Authorization) -> Response {
+    fn authorization_page(&self, outcome: &Authorization) -> Response {
         let app = &self.app;
-        match answer {
+        match outcome {
             Authorization::SignIn { request, .. } => return pending::sign_in_first(app, request),
             Authorization::NotNow(why) => return retry_page(app, why),
-            Authorization::Barred(denied) => self.deny(&denied.user, denied.why.name()),
+            Authorization::Barred(denied) => self.record_denial(&denied.user, denied.why.name()),
             Authorization::Broken { problem, .. } => {
-                self.count("invalid_request");
-                app.note_rejected_request(&self.actor, &self.id, (*problem).to_owned());
+                self.count_sign_in("invalid_request");
+                app.audit_rejected_request(&self.actor, &self.id, (*problem).to_owned());
             }
             _ => {}
         }
-        return_to_app(app, answer)
+        return_to_app(app, outcome)
     }
 
     fn reject(&self, error: ParseError) -> Response {
         let app = self.app.handle.view().get::<Client>(&self.id).map(|client| client.name.clone());
-        self.page(&Authorization::Broken { app, problem: error.message(), received: String::new() })
+        self.authorization_page(&Authorization::Broken { app, problem: error.message(), received: String::new() })
     }
 
-    fn deny(&self, user: &str, why: &str) {
-        self.count("denied");
-        self.app.note_refusal(&Actor::User(user.to_owned()), SignOn::NAME, self.id.clone(), why);
+    fn record_denial(&self, user: &str, why: &str) {
+        self.count_sign_in("denied");
+        self.app.audit_refusal(&Actor::User(user.to_owned()), SignOn::NAME, self.id.clone(), why);
     }
 
-    fn count(&self, outcome: &'static str) {
-        self.app.meters.count(SIGN_INS, [("outcome", outcome)]).increment(1);
+    fn count_sign_in(&self, outcome: &'static str) {
+        self.app.meters.labeled_counter(SIGN_INS, [("outcome", outcome)]).increment(1);
     }
 }

@@ -17,16 +17,16 @@ use super::find_app;
 use crate::http::middleware::read::PathParams;
 
 /// The users that an export examines before it yields to other requests.
-const BATCH: usize = 256;
-const APP_COLUMNS: Cells<'static> =
+const BATCH_SIZE: usize = 256;
+const APP_COLUMNS: CsvRow<'static> =
     ["app_id", "app", "protocol", "username", "name", "email", "status", "reason", "groups", "offboarding"];
-const ROLE_COLUMNS: Cells<'static> =
+const ROLE_COLUMNS: CsvRow<'static> =
     ["type", "id", "name", "role", "status", "group", "second_factor", "owner", "grants", "ends"];
 
-type Cells<'a> = [&'a str; 10];
+type CsvRow<'a> = [&'a str; 10];
 
-enum Section {
-    Header(&'static Cells<'static>),
+enum ExportSection {
+    Header(&'static CsvRow<'static>),
     App(Arc<str>),
     Roles,
     Tokens,
@@ -36,34 +36,46 @@ struct Export {
     view: Arc<View>,
     now: Wall,
     language: String,
-    sections: VecDeque<Section>,
+    sections: VecDeque<ExportSection>,
     /// The last user that the first section has examined.
     after: Arc<str>,
 }
 
-pub(super) async fn all_apps(console: Console) -> Response {
+pub(super) async fn export_all_apps(console: Console) -> Response {
     let view = console.view();
-    let apps =
-        view.all::<Client>("").filter(|(_, client)| !client.is_service()).map(|(id, _)| Section::App(id.clone()));
-    respond(&console, &view, "app-access", [Section::Header(&APP_COLUMNS)].into_iter().chain(apps).collect())
-}
-
-pub(super) async fn one_app(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
-    let view = console.view();
-    find_app(&view, &id)?;
-    Ok(respond(&console, &view, "app-access", [Section::Header(&APP_COLUMNS), Section::App(id.into())].into()))
-}
-
-pub(super) async fn roles(console: Console) -> Response {
-    respond(
+    let apps = view
+        .all::<Client>("")
+        .filter(|(_, client)| !client.is_service())
+        .map(|(id, _)| ExportSection::App(id.clone()));
+    csv_response(
         &console,
-        &console.view(),
-        "roles",
-        [Section::Header(&ROLE_COLUMNS), Section::Roles, Section::Tokens].into(),
+        &view,
+        "app-access",
+        [ExportSection::Header(&APP_COLUMNS)].into_iter().chain(apps).collect(),
     )
 }
 
-fn respond(console: &Console, view: &Arc<View>, name: &str, sections: VecDeque<Section>) -> Response {
+pub(super) async fn export_app(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    let view = console.view();
+    find_app(&view, &id)?;
+    Ok(csv_response(
+        &console,
+        &view,
+        "app-access",
+        [ExportSection::Header(&APP_COLUMNS), ExportSection::App(id.into())].into(),
+    ))
+}
+
+pub(super) async fn export_roles(console: Console) -> Response {
+    csv_response(
+        &console,
+        &console.view(),
+        "roles",
+        [ExportSection::Header(&ROLE_COLUMNS), ExportSection::Roles, ExportSection::Tokens].into(),
+    )
+}
+
+fn csv_response(console: &Console, view: &Arc<View>, name: &str, sections: VecDeque<ExportSection>) -> Response {
     let (now, language) = (console.app.now(), console.app.text.language.clone());
     let file = format!("attachment; filename=\"{name}-{}.csv\"", iso_date(now));
     let headers =
@@ -79,7 +91,7 @@ impl ChunkSource for Export {
     async fn next(mut self) -> Option<(Bytes, Export)> {
         loop {
             tokio::task::yield_now().await;
-            let text = self.advance()?;
+            let text = self.next_batch()?;
             if !text.is_empty() {
                 return Some((text.into(), self));
             }
@@ -89,13 +101,15 @@ impl ChunkSource for Export {
 
 impl Export {
     /// The rows of the next batch, or `None` at the end.
-    fn advance(&mut self) -> Option<String> {
-        let users = Vec::from_iter(self.view.ids(Profile::COLLECTION, &self.after).take(BATCH).cloned());
+    fn next_batch(&mut self) -> Option<String> {
+        let users = Vec::from_iter(self.view.ids(Profile::COLLECTION, &self.after).take(BATCH_SIZE).cloned());
         let (text, last) = match self.sections.front()? {
-            Section::Header(columns) => (BYTE_ORDER_MARK.to_owned() + &self.row(**columns), None),
-            Section::App(id) => (users.iter().filter_map(|user| self.app_row(id, user)).collect(), users.last()),
-            Section::Roles => (users.iter().map(|user| self.role_rows(user)).collect(), users.last()),
-            Section::Tokens => (self.token_rows(), None),
+            ExportSection::Header(columns) => (BYTE_ORDER_MARK.to_owned() + &self.format_row(**columns), None),
+            ExportSection::App(id) => {
+                (users.iter().filter_map(|user| self.app_row(id, user)).collect(), users.last())
+            }
+            ExportSection::Roles => (users.iter().map(|user| self.role_rows(user)).collect(), users.last()),
+            ExportSection::Tokens => (self.token_rows(), None),
         };
         self.after = last.cloned().unwrap_or_default();
         if last.is_none() {
@@ -104,17 +118,17 @@ impl Export {
         Some(text)
     }
 
-    fn row(&self, cells: Cells<'_>) -> String {
+    fn format_row(&self, cells: CsvRow<'_>) -> String {
         csv_row(&self.language, cells.map(str::to_owned))
     }
 
-    fn offboarding(&self, user: &str) -> String {
+    fn offboarding_time(&self, user: &str) -> String {
         self.view.offboarding_schedule(user).map(|pending| timestamp(pending.at)).unwrap_or_default()
     }
 
     fn app_row(&self, id: &str, user: &str) -> Option<String> {
         let (access, client) = (self.view.app_access(user, id)?, self.view.get::<Client>(id)?);
-        Some(self.row([
+        Some(self.format_row([
             id,
             &client.name,
             client.protocol().name(),
@@ -124,7 +138,7 @@ impl Export {
             if access.needs_second_factor { "needs_second_factor" } else { "allowed" },
             if access.groups.is_empty() { "all_users" } else { "group" },
             &Vec::from_iter(access.groups.iter().map(|group| self.view.group_name(group))).join(", "),
-            &self.offboarding(user),
+            &self.offboarding_time(user),
         ]))
     }
 
@@ -132,9 +146,9 @@ impl Export {
         let view = &*self.view;
         String::from_iter(view.roles_of(user).into_iter().map(|(role, group, status)| {
             let name = view.user(user).and_then(|known| known.profile.name.as_deref()).unwrap_or_default();
-            let (id, group, ends) = (view.user_name(user), view.group_name(group), self.offboarding(user));
+            let (id, group, ends) = (view.user_name(user), view.group_name(group), self.offboarding_time(user));
             let second_factor = if view.is_enrolled(user) { "yes" } else { "no" };
-            self.row(["user", id, name, role.name(), status.name(), group, second_factor, "", "", &ends])
+            self.format_row(["user", id, name, role.name(), status.name(), group, second_factor, "", "", &ends])
         }))
     }
 
@@ -143,7 +157,7 @@ impl Export {
             let (status, owner) = (self.view.token_role_status(id).name(), self.view.user_name(&token.owner.user));
             let grants = Vec::from_iter(token.grants.iter().map(|grant| grant.name())).join(", ");
             let ends = timestamp(token.expires);
-            self.row(["api_token", id, &token.name, token.role.name(), status, "", "", owner, &grants, &ends])
+            self.format_row(["api_token", id, &token.name, token.role.name(), status, "", "", owner, &grants, &ends])
         }))
     }
 }

@@ -11,28 +11,28 @@ use symbolon_core::state::{ApiToken, Client, CollectionValue, Profile, RoleStatu
 use super::api_tokens::{grant_texts, role_texts};
 use super::apps::{SearchResults, describe_rule};
 use super::frame::{Frame, MenuItem};
-use super::routing::{Need, Routes, get};
-use super::users::{actor_name, display_name, page_of, url_encode};
-use super::{Console, parameter};
+use super::routing::{Requirement, Routes, get};
+use super::users::{actor_name, display_name, url_encode, user_page_path};
+use super::{Console, query_param};
 use crate::http::ApiError;
 use crate::http::account::time_element;
 use crate::http::middleware::read::PathParams;
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
 
-const PAGE: usize = 50;
+const PAGE_SIZE: usize = 50;
 /// The most users that one page examines. If it excludes most of them, it is shorter, and links to the next page.
 const MAX_EXAMINED: usize = 5000;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/access", get(apps, Need::VIEW))
-        .route("/ui/access/export", get(export::all_apps, Need::VIEW))
-        .route("/ui/access/apps/{id}", get(app, Need::VIEW))
-        .route("/ui/access/apps/{id}/export", get(export::one_app, Need::VIEW))
-        .route("/ui/access/roles", get(roles, Need::VIEW))
-        .route("/ui/access/roles/export", get(export::roles, Need::VIEW))
-        .route("/ui/access/offboardings", get(offboardings, Need::VIEW))
+        .route("/ui/access", get(show_apps, Requirement::VIEW))
+        .route("/ui/access/export", get(export::export_all_apps, Requirement::VIEW))
+        .route("/ui/access/apps/{id}", get(show_app, Requirement::VIEW))
+        .route("/ui/access/apps/{id}/export", get(export::export_app, Requirement::VIEW))
+        .route("/ui/access/roles", get(show_roles, Requirement::VIEW))
+        .route("/ui/access/roles/export", get(export::export_roles, Requirement::VIEW))
+        .route("/ui/access/offboardings", get(show_offboardings, Requirement::VIEW))
 }
 
 /// The style and the text of a badge.
@@ -108,7 +108,7 @@ impl<'a> ReviewPage<'a> {
         self.is_first = after.is_empty();
         for (examined, user) in users.enumerate() {
             let row = row(user);
-            if examined == MAX_EXAMINED || rows.len() == PAGE && row.is_some() {
+            if examined == MAX_EXAMINED || rows.len() == PAGE_SIZE && row.is_some() {
                 self.next = Some(format!("after={}", url_encode(last)));
                 break;
             }
@@ -130,11 +130,16 @@ fn user_row<'a>(
         let time = time_element(text, pending.at);
         (text.access_review.ends(time, actor_name(console, view, &pending.by)), None)
     }));
-    Row { path: page_of(user), name, caption: Some(view.user_name(user)).filter(|username| *username != name), lines }
+    Row {
+        path: user_page_path(user),
+        name,
+        caption: Some(view.user_name(user)).filter(|username| *username != name),
+        lines,
+    }
 }
 
 /// The members of any of these groups, in order, from `after` (exclusive) on.
-fn members<'a>(
+fn group_members<'a>(
     console: &Console,
     view: &'a View,
     groups: Vec<&'a str>,
@@ -151,8 +156,8 @@ fn members<'a>(
     })
 }
 
-fn cursor(query: Option<String>) -> String {
-    parameter(&query.unwrap_or_default(), "after").unwrap_or_default()
+fn parse_cursor(query: Option<String>) -> String {
+    query_param(&query.unwrap_or_default(), "after").unwrap_or_default()
 }
 
 fn find_app<'a>(view: &'a View, id: &str) -> Result<&'a Client, Response> {
@@ -163,12 +168,12 @@ fn path_of_app(id: &str) -> String {
     format!("/ui/access/apps/{}", url_encode(id))
 }
 
-async fn apps(console: Console, RawQuery(query): RawQuery) -> Response {
+async fn show_apps(console: Console, RawQuery(query): RawQuery) -> Response {
     let (view, text) = (console.view(), &*console.app.text);
-    let number = parameter(&query.unwrap_or_default(), "page").and_then(|page| page.parse().ok()).unwrap_or(1);
+    let number = query_param(&query.unwrap_or_default(), "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let mut all = Vec::from_iter(view.all::<Client>("").filter(|(_, client)| !client.is_service()));
     all.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
-    let found = SearchResults::new(all, String::new(), number, PAGE);
+    let found = SearchResults::new(all, String::new(), number, PAGE_SIZE);
     let rows = found.shown.iter().map(|&(id, client)| Row {
         path: path_of_app(id),
         name: &client.name,
@@ -180,14 +185,20 @@ async fn apps(console: Console, RawQuery(query): RawQuery) -> Response {
     render(&ReviewPage { is_first: found.number == 1, next: found.next(), ..page })
 }
 
-async fn app(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let (guard, texts, after) = (console.view(), &*console.app.text, cursor(query));
+async fn show_app(
+    console: Console,
+    PathParams(id): PathParams,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Response> {
+    let (guard, texts, after) = (console.view(), &*console.app.text, parse_cursor(query));
     let (view, text): (&View, _) = (&guard, &texts.access_review);
     let title = texts.app_access.title(&find_app(view, &id)?.name);
     // A user must satisfy every rule, so the groups of any one of them contain all candidates.
     let candidates: Box<dyn Iterator<Item = &str>> =
         match view.app_rules(&id).into_iter().find_map(|rule| rule?.groups.as_ref()) {
-            Some(groups) => Box::new(members(&console, view, groups.iter().map(String::as_str).collect(), &after)),
+            Some(groups) => {
+                Box::new(group_members(&console, view, groups.iter().map(String::as_str).collect(), &after))
+            }
             None => Box::new(view.ids(Profile::COLLECTION, &after).map(|user| &**user)),
         };
     let lead = SafeHtml::join([describe_rule(view, texts, &id), text.app_lead()], " ");
@@ -223,10 +234,10 @@ fn token_row<'a>(text: &'a Texts, view: &View, id: &str, token: &'a ApiToken) ->
     Row { path: "/ui/settings/tokens".to_owned(), name: &token.name, caption: None, lines }
 }
 
-async fn roles(console: Console, RawQuery(query): RawQuery) -> Response {
-    let (view, text, after) = (console.view(), &*console.app.text, cursor(query));
+async fn show_roles(console: Console, RawQuery(query): RawQuery) -> Response {
+    let (view, text, after) = (console.view(), &*console.app.text, parse_cursor(query));
     let mut page = ReviewPage::new(&console, "/ui/access/roles", text.access_review.roles_lead());
-    let users = members(&console, &view, vec![view.admin_group(), view.helper_group()], &after);
+    let users = group_members(&console, &view, vec![view.admin_group(), view.helper_group()], &after);
     let rows = page.paginate(&after, users, |user| {
         let lines = Vec::from_iter(view.roles_of(user).into_iter().map(|(role, group, status)| {
             let parts = [role_texts(text, role).0, text.access_review.member_of(view.group_name(group))];
@@ -242,8 +253,8 @@ async fn roles(console: Console, RawQuery(query): RawQuery) -> Response {
     render(&page)
 }
 
-async fn offboardings(console: Console, RawQuery(query): RawQuery) -> Response {
-    let (view, text, after) = (console.view(), &*console.app.text, cursor(query));
+async fn show_offboardings(console: Console, RawQuery(query): RawQuery) -> Response {
+    let (view, text, after) = (console.view(), &*console.app.text, parse_cursor(query));
     let mut page = ReviewPage::new(&console, "/ui/access/offboardings", text.access_review.offboardings_lead());
     let users = view.offboarding_schedules(&after).map(|(user, _)| user);
     let rows = page.paginate(&after, users, |user| Some(user_row(&console, &view, user, Vec::new())));

@@ -16,18 +16,18 @@ use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 use super::delete::additional_clients;
 use super::detail;
 use super::group_apps::closed_roles;
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::new::FieldErrors;
 use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::admin::{Admin, rule_of};
+use crate::http::admin::{Admin, effective_rule};
 use crate::http::console::audit_format::url_safe;
-use crate::http::console::parameter;
-use crate::http::console::routing::{Need, Routes, get, post};
+use crate::http::console::query_param;
+use crate::http::console::routing::{Requirement, Routes, get, post};
 use crate::http::console::users::{UserMatch, match_user};
-use crate::http::edit_form::{self, Edit, FieldKind, FormBaseline, ShownValues, Snapshot};
-use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, ShownValues, Snapshot};
+use crate::http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::roles::admitted_groups;
@@ -41,10 +41,10 @@ const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps/{id}/access", get(show, Need::VIEW).post(edit, Need::CHANGE))
-        .route("/ui/apps/{id}/use", get(show_app, Need::VIEW).post(set_enabled, Need::CHANGE))
-        .route("/ui/apps/{id}/access/denied", post(deny, Need::CHANGE))
-        .route("/ui/apps/{id}/access/allowed", post(allow, Need::CHANGE))
+        .route("/ui/apps/{id}/access", get(show, Requirement::VIEW).post(edit, Requirement::CHANGE))
+        .route("/ui/apps/{id}/use", get(show_app, Requirement::VIEW).post(set_enabled, Requirement::CHANGE))
+        .route("/ui/apps/{id}/access/denied", post(deny_user, Requirement::CHANGE))
+        .route("/ui/apps/{id}/access/allowed", post(allow_user, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -63,24 +63,24 @@ struct AccessPage<'a> {
     /// Existing groups, for autocompletion.
     offered: Vec<&'a str>,
     denied: DeniedUsers<'a>,
-    /// The name that was entered to deny a person access.
+    /// The name that was entered to deny a user access.
     user: String,
     problems: FieldErrors,
 }
 
 /// The users who are denied access to an app.
 struct DeniedUsers<'a> {
-    /// The first of the denied people, sorted by login name.
+    /// The first denied users, sorted by login name.
     shown: Vec<&'a str>,
     /// How many follow them.
     more: usize,
-    /// The search text that filters the denied people by name.
+    /// The search text that filters the denied users by name.
     typed: String,
 }
 
 impl<'a> DeniedUsers<'a> {
     fn find(view: &'a View, client: &str, typed: String) -> DeniedUsers<'a> {
-        let mut all = view.denied_at(client);
+        let mut all = view.denied_users(client);
         all.retain(|user| typed.is_empty() || view.user_matches(user, &typed));
         all.sort_unstable();
         let more = all.len().saturating_sub(MAX_DENIED_LISTED);
@@ -88,7 +88,7 @@ impl<'a> DeniedUsers<'a> {
         DeniedUsers { shown: all, more, typed }
     }
 
-    /// Whether the list of denied people is longer than one page.
+    /// Whether the list of denied users is longer than one page.
     fn is_long(&self) -> bool {
         self.more > 0 || !self.typed.is_empty()
     }
@@ -113,12 +113,12 @@ pub(super) struct AccessSummary {
 
 impl AccessPage<'_> {
     /// Whether the reader is in none of the groups that the app is for.
-    fn shuts_out_reader(&self) -> bool {
+    fn denies_current_user(&self) -> bool {
         matches!(&self.reader, Err(DenialReason::InNoGroup(groups)) if !groups.is_empty())
     }
 
     /// The URL of the form that creates this group.
-    fn maker(&self, group: &str) -> String {
+    fn create_group_url(&self, group: &str) -> String {
         self.frame.at(&format!("/ui/groups?name={}#new", url_safe(group)))
     }
 }
@@ -130,12 +130,12 @@ pub(in crate::http::console) fn describe_rule(view: &View, text: &Texts, id: &st
     }
     let rule = AccessSummary::of(view, id);
     let second_factor = rule.needs_second_factor.then(|| text.access_review.requires_second_factor());
-    SafeHtml::join([rule.in_words(text)].into_iter().chain(second_factor), " ")
+    SafeHtml::join([rule.describe_access(text)].into_iter().chain(second_factor), " ")
 }
 
 impl AccessSummary {
     pub(super) fn of(view: &View, id: &str) -> AccessSummary {
-        let rule = rule_of(view, id);
+        let rule = effective_rule(view, id);
         let each_of: Vec<Vec<String>> = rule.for_each_of.into_iter().map(Vec::from_iter).collect();
         let who = match &rule.groups {
             None => "all",
@@ -145,14 +145,17 @@ impl AccessSummary {
         let groups = Vec::from_iter(rule.groups.unwrap_or_default()).join("\n");
         let needs_second_factor = rule.second_factor.is_some();
         let admitted = Vec::from_iter(view.get::<Client>(id).and_then(admitted_groups).unwrap_or_default());
-        let keys = names(&groups).into_iter().chain(each_of.iter().flatten().chain(&admitted).map(String::as_str));
+        let keys = split_group_names(&groups)
+            .into_iter()
+            .chain(each_of.iter().flatten().chain(&admitted).map(String::as_str));
         let current = keys.map(|key| (key.to_owned(), view.group_name(key).to_owned())).collect();
         AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted, current }
     }
 
     /// Groups have their original names here, so that a rename is not mistaken for an edit.
     fn snapshot(&self, client: &Client) -> Snapshot {
-        let audience = Snapshot::of_app(client).text("who", self.who).field("groups", FieldKind::Lines, &self.groups);
+        let audience =
+            Snapshot::for_app(client).text("who", self.who).field("groups", FieldKind::Lines, &self.groups);
         audience.checkbox("second_factor", self.needs_second_factor)
     }
 
@@ -171,66 +174,71 @@ impl AccessSummary {
         }
     }
 
-    pub(super) fn is_for_nobody(&self) -> bool {
+    pub(super) fn denies_all(&self) -> bool {
         self.who == "nobody"
     }
 
     /// Whether this is the rule that the app's recipe sets by default.
     pub(super) fn is_recipe_default(&self) -> bool {
-        !self.admitted.is_empty() && self.names() == self.admitted && !self.needs_second_factor
+        !self.admitted.is_empty() && self.group_names() == self.admitted && !self.needs_second_factor
     }
 
     /// The groups that may use the app; `None` if everybody may.
-    pub(super) fn for_groups(&self) -> Option<Vec<&str>> {
-        (self.who != "all").then(|| self.names())
+    pub(super) fn allowed_groups(&self) -> Option<Vec<&str>> {
+        (self.who != "all").then(|| self.group_names())
     }
 
     /// Describes in a few words who may use the app.
-    pub(super) fn in_words<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
+    pub(super) fn describe_access<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
         let has_no_role = |group: &&str| !self.admitted.iter().any(|admitted| admitted == group);
         match self.who {
-            "all" if !self.admitted.is_empty() => text.app_access.only_roles(self.shown(&self.admitted, ", ")),
+            "all" if !self.admitted.is_empty() => {
+                text.app_access.only_roles(self.join_group_names(&self.admitted, ", "))
+            }
             "all" => text.app_access.everybody_may(),
             "nobody" => text.app_access.nobody_may(),
             _ if !self.each_of.is_empty() => {
                 let lists: Vec<String> =
-                    self.each_of.iter().map(|list| format!("({})", self.shown(list, ", "))).collect();
+                    self.each_of.iter().map(|list| format!("({})", self.join_group_names(list, ", "))).collect();
                 text.app_access.each_may(lists.join(" "))
             }
-            _ if !self.admitted.is_empty() && self.names().iter().any(has_no_role) => {
-                text.app_access.groups_and_roles(self.shown(&self.names(), ", "), self.shown(&self.admitted, ", "))
+            _ if !self.admitted.is_empty() && self.group_names().iter().any(has_no_role) => {
+                text.app_access.groups_and_roles(
+                    self.join_group_names(&self.group_names(), ", "),
+                    self.join_group_names(&self.admitted, ", "),
+                )
             }
-            _ => text.app_access.groups_may(self.shown(&self.names(), ", ")),
+            _ => text.app_access.groups_may(self.join_group_names(&self.group_names(), ", ")),
         }
     }
 
     /// Joins the current names of these groups.
-    fn shown(&self, keys: &[impl AsRef<str>], separator: &str) -> String {
+    fn join_group_names(&self, keys: &[impl AsRef<str>], separator: &str) -> String {
         let names = keys.iter().map(AsRef::as_ref).map(|key| self.current.get(key).map_or(key, String::as_str));
         names.collect::<Vec<_>>().join(separator)
     }
 
     /// The content of the form's field.
-    fn lines(&self) -> String {
-        self.shown(&self.names(), "\n")
+    fn field_text(&self) -> String {
+        self.join_group_names(&self.group_names(), "\n")
     }
 
-    fn names(&self) -> Vec<&str> {
-        names(&self.groups)
+    fn group_names(&self) -> Vec<&str> {
+        split_group_names(&self.groups)
     }
 
     fn rule(&self) -> Value {
         let groups = match self.who {
             "all" => Value::Null,
             "nobody" => mutate!(ConsoleDenyAllAllowsAll, json!([]), { Value::Null }),
-            _ => json!(self.names()),
+            _ => json!(self.group_names()),
         };
         json!({ "for": groups, "second_factor": self.needs_second_factor.then_some("required") })
     }
 }
 
 /// The groups that had access to an app before it was closed to everybody.
-pub(super) fn former_groups(view: &View, id: &str) -> Vec<String> {
+pub(super) fn previous_groups(view: &View, id: &str) -> Vec<String> {
     match view.app_rules(id).as_slice() {
         [Some(rule)] => rule.former_groups.iter().flatten().cloned().collect(),
         _ => Vec::new(),
@@ -238,17 +246,17 @@ pub(super) fn former_groups(view: &View, id: &str) -> Vec<String> {
 }
 
 /// Splits the input into group names, one per line.
-pub(super) fn names(typed: &str) -> Vec<&str> {
+pub(super) fn split_group_names(typed: &str) -> Vec<&str> {
     typed.lines().map(str::trim).filter(|group| !group.is_empty()).collect()
 }
 
 async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
-    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
+    render(&build_page(&console, &view, (&id, client), &path_segment(&id), &query.unwrap_or_default()))
 }
 
-fn page<'a>(
+fn build_page<'a>(
     console: &Console,
     view: &'a View,
     (id, client): (&'a str, &'a Client),
@@ -261,11 +269,11 @@ fn page<'a>(
         segment,
         name: &client.name,
         said: AccessSummary::of(view, id),
-        basis: AccessSummary::of(view, id).snapshot(client).basis(),
+        basis: AccessSummary::of(view, id).snapshot(client).baseline(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
         offered: view.all::<Group>("").take(MAX_SUGGESTIONS).map(|(name, _)| view.group_name(name)).collect(),
-        denied: DeniedUsers::find(view, id, parameter(query, "q").unwrap_or_default().trim().to_owned()),
+        denied: DeniedUsers::find(view, id, query_param(query, "q").unwrap_or_default().trim().to_owned()),
         user: String::new(),
         problems: FieldErrors::default(),
     }
@@ -274,20 +282,21 @@ fn page<'a>(
 async fn edit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let mut form = read::form(request.into_body()).await?;
     let edits_groups =
-        ShownValues::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view(), &id));
+        ShownValues::from_form(&form)?.is_some_and(|shown| normalize_form(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
     let snapshot = |view: &View| {
-        let stored = AccessSummary::of(view, &id).snapshot(view.get(&id)?).confirming(edits_groups.then_some("who"));
-        Some(stored.filtering((form.get("who") != Some("nobody")).then_some("groups")))
+        let stored =
+            AccessSummary::of(view, &id).snapshot(view.get(&id)?).with_dependencies(edits_groups.then_some("who"));
+        Some(stored.with_filter_lists((form.get("who") != Some("nobody")).then_some("groups")))
     };
     let save = |edit| save_rule(&console, &id, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
 /// Rewrites the form in the terms of [`AccessSummary::snapshot`]. Returns whether the user edited the groups.
-fn normalize(form: &mut FormFields, shown: &ShownValues, view: &View, id: &str) -> bool {
-    let who = chosen_audience(form, shown.had("who", &["groups"]));
-    let typed = names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
+fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &str) -> bool {
+    let who = chosen_audience(form, shown.had_items("who", &["groups"]));
+    let typed = split_group_names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
     // A stored name may be waiting for a group with exactly that spelling.
     let stored = AccessSummary::of(view, id).unknown;
     let key = |group| {
@@ -296,35 +305,35 @@ fn normalize(form: &mut FormFields, shown: &ShownValues, view: &View, id: &str) 
     let keys: Vec<String> = typed.into_iter().map(key).map(str::to_owned).collect();
     form.set("who", [who]);
     form.set("groups", [keys.join("\n")]);
-    who == "groups" && !shown.had("groups", &keys)
+    who == "groups" && !shown.had_items("groups", &keys)
 }
 
 /// Who may use the app. Entering groups where there were none restricts it to them, even if "everybody" or "nobody"
 /// is still selected.
 fn chosen_audience(form: &FormFields, had_groups: bool) -> &'static str {
-    let names_first = !had_groups && !names(form.get("groups").unwrap_or_default()).is_empty();
+    let names_first = !had_groups && !split_group_names(form.get("groups").unwrap_or_default()).is_empty();
     ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first).unwrap_or("groups")
 }
 
-async fn save_rule(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save_rule(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let said = AccessSummary::from_form(form, &AccessSummary::of(view, id));
-    let (segment, text) = (segment(id), &console.app.text.app_access);
+    let submitted = AccessSummary::from_form(form, &AccessSummary::of(view, id));
+    let (segment, text) = (path_segment(id), &console.app.text.app_access);
     let page = |problems| AccessPage {
         problems,
         basis: edit.basis.clone(),
-        ..page(console, view, (id, client), &segment, "")
+        ..build_page(console, view, (id, client), &segment, "")
     };
-    if said.who == "groups" && said.names().is_empty() {
-        let problems = FieldErrors::one("groups", text.no_groups());
-        return reject_form(&AccessPage { said, ..page(problems) });
+    if submitted.who == "groups" && submitted.group_names().is_empty() {
+        let problems = FieldErrors::single("groups", text.no_groups());
+        return reject_form(&AccessPage { said: submitted, ..page(problems) });
     }
-    match set_rule(console, &edit, (id, client), &said.rule()).await {
-        Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+    match set_rule(console, &edit, (id, client), &submitted.rule()).await {
+        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
-            let problems = FieldErrors::of_error(&error.message, &FIELDS);
-            reject_form(&AccessPage { said, ..page(problems) })
+            let problems = FieldErrors::from_error(&error.message, &FIELDS);
+            reject_form(&AccessPage { said: submitted, ..page(problems) })
         }
     }
 }
@@ -332,7 +341,7 @@ async fn save_rule(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
 /// Sets the access rule of an app and of its additional clients, so that none of them bypasses the rule.
 async fn set_rule(
     console: &Console,
-    edit: &Edit,
+    edit: &SaveAttempt,
     (id, client): (&str, &Client),
     rule: &Value,
 ) -> Result<Receipt, ApiError> {
@@ -340,7 +349,12 @@ async fn set_rule(
         let unchanged = Precondition::unchanged(EditTarget::App(other.clone()), &edit.view);
         let change = EditClient { profile: additional_rule(&edit.view, id, &other, rule), id: other };
         console
-            .save_with(edit, Admin::of(&console.session).with_precondition(unchanged), change, &Wait::default())
+            .save_with(
+                edit,
+                Admin::from_session(&console.session).with_precondition(unchanged),
+                change,
+                &WaitParams::default(),
+            )
             .await?;
     }
     Ok(console.save(edit, EditClient { id: id.to_owned(), profile: rule.clone() }).await?.1)
@@ -348,11 +362,13 @@ async fn set_rule(
 
 /// An app's new rule, with the restrictions that only its additional client `other` has.
 fn additional_rule(view: &View, app: &str, other: &str, rule: &Value) -> Value {
-    let (main, own, mut rule) = (rule_of(view, app), rule_of(view, other), rule.clone());
-    let former = former_groups(view, other);
+    let (main, own, mut rule) = (effective_rule(view, app), effective_rule(view, other), rule.clone());
+    let former = previous_groups(view, other);
     let limit = match own.groups {
         groups if groups != main.groups => groups.map(Vec::from_iter),
-        Some(groups) if groups.is_empty() && !former.is_empty() && former != former_groups(view, app) => Some(former),
+        Some(groups) if groups.is_empty() && !former.is_empty() && former != previous_groups(view, app) => {
+            Some(former)
+        }
         _ => None,
     };
     if let Some(mut limit) = limit {
@@ -369,17 +385,17 @@ fn additional_rule(view: &View, app: &str, other: &str, rule: &Value) -> Value {
 
 /// What the buttons that enable an app rely on.
 pub(super) fn enabled_snapshot(view: &View, id: &str, client: &Client) -> Snapshot {
-    Snapshot::of_app(client)
-        .assuming("who", AccessSummary::of(view, id).who)
-        .assuming("former", former_groups(view, id))
+    Snapshot::for_app(client)
+        .with_assumption("who", AccessSummary::of(view, id).who)
+        .with_assumption("former", previous_groups(view, id))
 }
 
 /// Leads to the app's page, which has the buttons for [`set_enabled`].
 async fn show_app(console: Console, PathParams(id): PathParams) -> Response {
-    see_other(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))))
+    see_other(&console.app.site().at(&format!("/ui/apps/{}", path_segment(&id))))
 }
 
-/// Disables an app, or enables it again for everybody or for its former groups. The requirement of a second factor is
+/// Disables an app, or enables it again for all users or for its previous groups. The second factor requirement is
 /// kept.
 async fn set_enabled(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
@@ -388,10 +404,10 @@ async fn set_enabled(console: Console, PathParams(id): PathParams, request: Requ
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save_enabled(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save_enabled(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let (segment, former) = (segment(id), former_groups(view, id));
+    let (segment, former) = (path_segment(id), previous_groups(view, id));
     let (groups, done) = match form.get("for") {
         Some("all") => (Value::Null, "in-use"),
         Some("former") if !former.is_empty() => (json!(former), "in-use"),
@@ -399,16 +415,16 @@ async fn save_enabled(console: &Console, id: &str, edit: Arc<Edit>) -> Response 
         _ => return see_other(&console.app.site().at(&format!("/ui/apps/{segment}/access"))),
     };
     match set_rule(console, &edit, (id, client), &json!({ "for": groups })).await {
-        Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
+        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}"), done, &receipt),
         Err(error) => detail::error_page(console, view, (id, client), &segment, &error.message),
     }
 }
 
-async fn deny(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+async fn deny_user(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     submit_denial(console, id, request, true).await
 }
 
-async fn allow(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+async fn allow_user(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     submit_denial(console, id, request, false).await
 }
 
@@ -419,10 +435,10 @@ async fn submit_denial(console: Console, id: String, request: Request, denied: b
     let Some(client) = view.get::<Client>(&id) else { return Ok(app_not_found(&console)) };
     let typed = form.get("user").unwrap_or_default().trim();
     let refused = |segment: &str, problem: &dyn ToString| {
-        let page = page(&console, &view, (&id, client), segment, "");
+        let page = build_page(&console, &view, (&id, client), segment, "");
         reject_form(&AccessPage {
             user: typed.to_owned(),
-            problems: FieldErrors::one("user", problem.to_string()),
+            problems: FieldErrors::single("user", problem.to_string()),
             ..page
         })
     };
@@ -430,13 +446,15 @@ async fn submit_denial(console: Console, id: String, request: Request, denied: b
         UserMatch::One(user) => user,
         UserMatch::Ambiguous(users) => {
             let problem = console.app.text.app_access.several(users.join(", ")).plain();
-            return Ok(refused(&segment(&id), &problem));
+            return Ok(refused(&path_segment(&id), &problem));
         }
-        UserMatch::NotFound => return Ok(refused(&segment(&id), &console.app.text.group.unknown(typed).plain())),
+        UserMatch::NotFound => {
+            return Ok(refused(&path_segment(&id), &console.app.text.group.unknown(typed).plain()));
+        }
     };
-    let segment = segment(&id);
+    let segment = path_segment(&id);
     Ok(match set_denial(&console, &user, &id, denied).await {
-        Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => refused(&segment, &error.message),
     })
 }
@@ -454,7 +472,7 @@ pub(in crate::http::console) async fn set_denial(
     let mut last = Receipt::default();
     for client in further.into_iter().chain([id.to_owned()]) {
         let question = SetDenial { user: user.to_owned(), client, denied, by: by.clone() };
-        ((), last) = console.change(question, &Wait::default()).await?;
+        ((), last) = console.apply_change(question, &WaitParams::default()).await?;
     }
     Ok(last)
 }

@@ -9,18 +9,21 @@ use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{AppProtocol, SamlCertificate};
 use symbolon_core::time::Wall;
 
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::admin::saml::describe;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::http::admin::saml::describe_certificate;
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::{SafeHtml, Texts};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/certificate", get(show, Need::VIEW).post(submit, Need::CHANGE.fresh()))
+    Routes::new().route(
+        "/ui/apps/{id}/certificate",
+        get(show, Requirement::VIEW).post(submit, Requirement::CHANGE.with_fresh_sign_in()),
+    )
 }
 
 #[derive(Template)]
@@ -74,20 +77,21 @@ impl<'a> Row<'a> {
     }
 }
 
-fn page(console: &Console, id: &str, query: &str, problem: &str) -> Response {
+fn render_page(console: &Console, id: &str, query: &str, problem: &str) -> Response {
     let view = console.view();
     let Some(client) = view.app_using(AppProtocol::Saml, id) else { return app_not_found(console) };
     let can_publish = view.app_certificates(id).is_some_and(|assigned| assigned.published.is_none());
-    let all = view.all::<SamlCertificate>("").map(|(key, it)| describe(&view, key, it, console.app.now()));
+    let all =
+        view.all::<SamlCertificate>("").map(|(key, it)| describe_certificate(&view, key, it, console.app.now()));
     let mut rows: Vec<Row<'_>> = all.map(|info| Row::new(&console.app.text, id, info, can_publish)).collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.info.created));
     let frame = console.frame(MenuItem::Apps, query);
-    let page = CertificatePage { frame, segment: &segment(id), name: &client.name, rows, problem };
+    let page = CertificatePage { frame, segment: &path_segment(id), name: &client.name, rows, problem };
     if problem.is_empty() { render(&page) } else { reject_form(&page) }
 }
 
 async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
-    page(&console, &id, &query.unwrap_or_default(), "")
+    render_page(&console, &id, &query.unwrap_or_default(), "")
 }
 
 async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
@@ -96,20 +100,22 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
     }
     let form = read::form(request.into_body()).await?;
     Ok(match apply(&console, &id, &form).await {
-        Ok(receipt) => console.done(&format!("/ui/apps/{}/certificate", segment(&id)), "saved", &receipt),
-        Err(error) => page(&console, &id, "", &error.message),
+        Ok(receipt) => {
+            console.redirect_done(&format!("/ui/apps/{}/certificate", path_segment(&id)), "saved", &receipt)
+        }
+        Err(error) => render_page(&console, &id, "", &error.message),
     })
 }
 
 async fn apply(console: &Console, app: &str, form: &FormFields) -> Result<Receipt, ApiError> {
-    let wait = Wait::default();
+    let wait = WaitParams::default();
     if form.get("create").is_some() {
-        return Ok(console.change(CreateSamlCertificate, &wait).await?.1);
+        return Ok(console.apply_change(CreateSamlCertificate, &wait).await?.1);
     }
     if let Some(id) = form.get("delete") {
-        return Ok(console.change(DeleteSamlCertificate { id: id.to_owned() }, &wait).await?.1);
+        return Ok(console.apply_change(DeleteSamlCertificate { id: id.to_owned() }, &wait).await?.1);
     }
     let chosen = CertificateStep::ALL.into_iter().find_map(|step| Some((step, form.get(step.name())?.to_owned())));
     let (step, certificate) = chosen.ok_or_else(|| Refusal::not_found("SAML certificate", ""))?;
-    Ok(console.change(SetAppCertificate { app: app.to_owned(), certificate, step }, &wait).await?.1)
+    Ok(console.apply_change(SetAppCertificate { app: app.to_owned(), certificate, step }, &wait).await?.1)
 }

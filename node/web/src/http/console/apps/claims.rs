@@ -9,14 +9,14 @@ use serde_json::json;
 use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{AppProtocol, ClaimMapping, ClaimSource, Client, View};
 
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::mapping::{self, source_label, target_label, wire_name};
 use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::claims::{ClaimList, attribute_change};
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
@@ -25,9 +25,15 @@ const ONLY_MAPPED: &str = "mapped_claims_only";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps/{id}/claims", get(show, Need::VIEW).post(edit_defaults, Need::CHANGE))
-        .route("/ui/apps/{id}/claims/service", get(show, Need::VIEW).post(edit_attribute, Need::CHANGE.fresh()))
-        .route("/ui/apps/{id}/claims/mapping", get(mapping::show, Need::VIEW).post(mapping::edit, Need::CHANGE))
+        .route("/ui/apps/{id}/claims", get(show, Requirement::VIEW).post(edit_defaults, Requirement::CHANGE))
+        .route(
+            "/ui/apps/{id}/claims/service",
+            get(show, Requirement::VIEW).post(edit_attribute, Requirement::CHANGE.with_fresh_sign_in()),
+        )
+        .route(
+            "/ui/apps/{id}/claims/mapping",
+            get(mapping::show, Requirement::VIEW).post(mapping::edit, Requirement::CHANGE),
+        )
 }
 
 #[derive(Template)]
@@ -58,15 +64,15 @@ struct MappingRow<'a> {
 }
 
 /// The app with this ID, if it can have mappings.
-pub(super) fn find<'a>(view: &'a View, id: &str) -> Option<&'a Client> {
+pub(super) fn find_mappable_app<'a>(view: &'a View, id: &str) -> Option<&'a Client> {
     view.get::<Client>(id).filter(|app| app.protocol() == AppProtocol::OpenId && app.is_self_registered.is_none())
 }
 
-pub(super) fn path(id: &str) -> String {
-    format!("/ui/apps/{}/claims", segment(id))
+pub(super) fn claims_path(id: &str) -> String {
+    format!("/ui/apps/{}/claims", path_segment(id))
 }
 
-fn page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) -> ClaimsPage<'a> {
+fn build_page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) -> ClaimsPage<'a> {
     let (text, frame) = (&console.app.text, console.frame(MenuItem::Apps, query));
     let row = |(name, mapping): (&'a String, &'a ClaimMapping)| {
         let targets = mapping.source.targets().iter().filter(|target| mapping.applies_to(**target));
@@ -80,44 +86,44 @@ fn page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) 
         }
     };
     ClaimsPage {
-        base: frame.at(&format!("/ui/apps/{}", segment(id))),
+        base: frame.at(&format!("/ui/apps/{}", path_segment(id))),
         frame,
         id,
         client,
         rows: client.claim_mappings.iter().map(row).collect(),
         sources: ClaimSource::ALL.iter().map(|source| (wire_name(source), source_label(text, *source))).collect(),
         is_only_mapped: client.mapped_claims_only == Some(true),
-        basis: snapshot(client).basis(),
+        basis: snapshot(client).baseline(),
         problem: String::new(),
         has_service_account: client.grants.contains("client_credentials") || client.service_attributes.is_some(),
-        attributes: ClaimList::of_service(client),
+        attributes: ClaimList::for_service(client),
     }
 }
 
 fn snapshot(client: &Client) -> Snapshot {
-    Snapshot::of_app(client).checkbox(ONLY_MAPPED, client.mapped_claims_only == Some(true))
+    Snapshot::for_app(client).checkbox(ONLY_MAPPED, client.mapped_claims_only == Some(true))
 }
 
 async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
-    let Some(client) = find(&view, &id) else { return app_not_found(&console) };
-    render(&page(&console, &id, client, &query.unwrap_or_default()))
+    let Some(client) = find_mappable_app(&view, &id) else { return app_not_found(&console) };
+    render(&build_page(&console, &id, client, &query.unwrap_or_default()))
 }
 
 async fn edit_defaults(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let (object, save) = (EditTarget::App(id.clone()), |edit| save_defaults(&console, &id, edit));
-    Ok(edit_form::submit(&console.app, &form, object, |view| find(view, &id).map(snapshot), save).await)
+    Ok(edit_form::submit(&console.app, &form, object, |view| find_mappable_app(view, &id).map(snapshot), save).await)
 }
 
-async fn save_defaults(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
-    let Some(client) = find(&edit.view, id) else { return app_not_found(console) };
+async fn save_defaults(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
+    let Some(client) = find_mappable_app(&edit.view, id) else { return app_not_found(console) };
     let is_only_mapped = edit.form.get(ONLY_MAPPED).is_some();
     let value = is_only_mapped.then_some(true).or(client.mapped_claims_only.filter(|is_on| !is_on));
     match console.save(&edit, EditClient { id: id.to_owned(), profile: json!({ ONLY_MAPPED: value }) }).await {
-        Ok((_, receipt)) => console.done(&path(id), "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_done(&claims_path(id), "saved", &receipt),
         Err(error) => {
-            let page = page(console, id, client, "");
+            let page = build_page(console, id, client, "");
             reject_form(&ClaimsPage { is_only_mapped, problem: error.message, basis: edit.basis.clone(), ..page })
         }
     }
@@ -129,19 +135,19 @@ async fn edit_attribute(
     request: Request,
 ) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let snapshot = |view: &View| Some(ClaimList::of_service(find(view, &id)?).snapshot(&form));
+    let snapshot = |view: &View| Some(ClaimList::for_service(find_mappable_app(view, &id)?).snapshot(&form));
     let save = |edit| save_attribute(&console, &id, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save_attribute(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
-    let Some(client) = find(&edit.view, id) else { return app_not_found(console) };
+async fn save_attribute(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
+    let Some(client) = find_mappable_app(&edit.view, id) else { return app_not_found(console) };
     let profile = json!({ "service_attributes": attribute_change(&edit.form) });
     match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-        Ok((_, receipt)) => console.done(&path(id), "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_done(&claims_path(id), "saved", &receipt),
         Err(error) => {
-            let page = page(console, id, client, "");
-            reject_form(&ClaimsPage { attributes: page.attributes.refused(&edit, &error), ..page })
+            let page = build_page(console, id, client, "");
+            reject_form(&ClaimsPage { attributes: page.attributes.with_error(&edit, &error), ..page })
         }
     }
 }

@@ -8,18 +8,18 @@ use axum::response::Response;
 use symbolon_core::admin::{DeleteClient, EditTarget};
 use symbolon_core::state::{Client, View};
 
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::settings::{app_not_found, recipe_of};
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::recipes::connect::id_and_prefix;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/delete", get(confirm, Need::VIEW).post(delete, Need::CHANGE))
+    Routes::new().route("/ui/apps/{id}/delete", get(confirm, Requirement::VIEW).post(delete, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -36,24 +36,24 @@ struct DeletePage<'a> {
 async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
-    let (frame, app) = (console.frame(MenuItem::Apps, ""), segment(&id));
-    let basis = Snapshot::of_app(client).basis();
+    let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(&id));
+    let basis = Snapshot::for_app(client).baseline();
     render(&DeletePage { frame, app: &app, name: &client.name, basis, typed: "", problem: String::new() })
 }
 
 async fn delete(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let snapshot = |view: &View| view.get(&id).map(Snapshot::of_app);
+    let snapshot = |view: &View| view.get(&id).map(Snapshot::for_app);
     let save = |edit| save(&console, &id, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let Some(client) = edit.view.get::<Client>(id) else { return app_not_found(console) };
     let typed = edit.form.get("sure").unwrap_or_default().trim();
     let refused = |problem: String| {
-        let (frame, app) = (console.frame(MenuItem::Apps, ""), segment(id));
-        let basis = Snapshot::of_app(client).basis();
+        let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(id));
+        let basis = Snapshot::for_app(client).baseline();
         reject_form(&DeletePage { frame, app: &app, name: &client.name, basis, typed, problem })
     };
     if typed.to_lowercase() != client.name.trim().to_lowercase() {
@@ -66,7 +66,7 @@ async fn save(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
             Err(error) => return refused(error.message),
         }
     }
-    console.done("/ui/apps", "deleted", &last.unwrap_or_default())
+    console.redirect_done("/ui/apps", "deleted", &last.unwrap_or_default())
 }
 
 /// The additional clients of an app that are currently registered.

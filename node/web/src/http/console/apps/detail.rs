@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{AppProtocol, Client, Scope, View};
 
-use super::launch_url::{segment, start_url};
+use super::launch_url::{path_segment, start_url};
 use super::new::FieldErrors;
 use super::protocol_form::ProtocolForm;
 use super::settings::app_not_found;
@@ -20,9 +20,9 @@ use super::users::{self, AppUsers};
 use super::{AppIcon, AppKind, Console, Frame, MenuItem, access, auth_method_label};
 use crate::http::ApiError;
 use crate::http::account::date_element;
-use crate::http::console::parameter;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FieldKind, FormBaseline, Snapshot};
+use crate::http::console::query_param;
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, FormFields, PathParams};
 use crate::http::pages::app_logos;
 use crate::http::pages::response::{reject_form, render};
@@ -44,8 +44,8 @@ const FIELDS: [(&str, &str); 6] = [
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps/{id}", get(show, Need::VIEW).post(edit, Need::CHANGE))
-        .route("/ui/apps/{id}/people", get(show, Need::VIEW).post(users::revoke, Need::CHANGE))
+        .route("/ui/apps/{id}", get(show, Requirement::VIEW).post(edit, Requirement::CHANGE))
+        .route("/ui/apps/{id}/people", get(show, Requirement::VIEW).post(users::revoke, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -58,7 +58,7 @@ struct AppPage<'a> {
     icon: AppIcon,
     has_uploaded_logo: bool,
     kind: AppKind,
-    /// Whether people are redirected back to the app after signing in.
+    /// Whether users are redirected back to the app after signing in.
     has_ways_back: bool,
     redirect_help: SafeHtml<'a>,
     start: Option<String>,
@@ -75,7 +75,7 @@ struct AppPage<'a> {
     /// Whether the app is disabled, and which groups had access before.
     is_out_of_use: bool,
     former_groups: String,
-    /// The people who use the app; `None` while the index is being built.
+    /// The app's users; `None` while the index is being built.
     using: Option<AppUsers>,
     /// The custom scopes, their descriptions, and whether the app may ask for them.
     scopes: Vec<ScopeChoice>,
@@ -103,7 +103,7 @@ struct AppForm {
 
 impl AppPage<'_> {
     /// Whether the page lists the app's signed-in users. Other protocols may not record them.
-    fn is_for_people(&self) -> bool {
+    fn lists_users(&self) -> bool {
         match self.kind {
             AppKind::Service => false,
             AppKind::Protocol(_) => self.using.as_ref().is_some_and(|using| using.count > 0),
@@ -119,8 +119,8 @@ impl AppPage<'_> {
         self.client.protocol() == AppProtocol::Saml
     }
 
-    /// Whether the app may get refresh tokens for people who sign in.
-    fn keeps_something(&self) -> bool {
+    /// Whether the app may receive refresh tokens for its users.
+    fn uses_refresh_tokens(&self) -> bool {
         self.client.grants.contains("refresh_token")
     }
 
@@ -128,7 +128,7 @@ impl AppPage<'_> {
         self.frame.at(&format!("/ui/apps/{}/access", self.segment))
     }
 
-    fn people_page(&self) -> String {
+    fn users_url(&self) -> String {
         self.frame.at(&format!("/ui/apps/{}/people#people", self.segment))
     }
 
@@ -148,7 +148,7 @@ impl AppForm {
             redirect_uris: client.redirect_uris.join("\n"),
             post_logout_redirect_uris: client.post_logout_redirect_uris.join("\n"),
             backchannel_logout_uri: client.backchannel_logout_uri.clone().unwrap_or_default(),
-            ttl: client.access_token_ttl_s.map(minutes).unwrap_or_default(),
+            ttl: client.access_token_ttl_s.map(format_minutes).unwrap_or_default(),
             scopes: client.scopes.clone(),
             access_token_claims: client.access_token_claims.unwrap_or(client.is_from_keycloak()),
             current_names: client.current_names == Some(true),
@@ -197,7 +197,7 @@ impl AppForm {
             changed.insert("backchannel_logout_uri".into(), json!(address));
         }
         if self.ttl != before.ttl {
-            changed.insert("access_token_ttl_s".into(), json!(seconds(&self.ttl)?));
+            changed.insert("access_token_ttl_s".into(), json!(parse_minutes(&self.ttl)?));
         }
         if self.scopes != before.scopes {
             let scopes: Vec<&str> = self.scopes.iter().map(String::as_str).collect();
@@ -217,12 +217,12 @@ impl AppForm {
 struct InvalidMinutes;
 
 /// Seconds as minutes, such as `10` or `0.5`.
-fn minutes(seconds: u32) -> String {
+fn format_minutes(seconds: u32) -> String {
     (f64::from(seconds) / 60.0).to_string()
 }
 
 /// Parses minutes into whole seconds; `None` for an empty text. The core checks the range.
-fn seconds(minutes: &str) -> Result<Option<u64>, InvalidMinutes> {
+fn parse_minutes(minutes: &str) -> Result<Option<u64>, InvalidMinutes> {
     if minutes.is_empty() {
         return Ok(None);
     }
@@ -236,28 +236,28 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     console.app.uses.wait_for_build(&console.app).await;
-    render(&page(&console, &view, (&id, client), &segment(&id), &query.unwrap_or_default()))
+    render(&build_page(&console, &view, (&id, client), &path_segment(&id), &query.unwrap_or_default()))
 }
 
-fn page<'a>(
+fn build_page<'a>(
     console: &'a Console,
     view: &'a View,
     (id, client): (&'a str, &'a Client),
     segment: &'a str,
     query: &str,
 ) -> AppPage<'a> {
-    let (said, access, frame) =
+    let (app_form, access, frame) =
         (AppForm::of(client), access::AccessSummary::of(view, id), console.frame(MenuItem::Apps, query));
-    let after = parameter(query, "after").unwrap_or_default();
+    let after = query_param(query, "after").unwrap_or_default();
     AppPage {
         using: AppUsers::find(console, view, (id, client), &frame, &after),
-        is_out_of_use: access.is_for_nobody(),
-        former_groups: access::former_groups(view, id).join(", "),
+        is_out_of_use: access.denies_all(),
+        former_groups: access::previous_groups(view, id).join(", "),
         frame,
         id,
         segment,
         client,
-        icon: AppIcon::new(app_logos::url(view, id, None), &client.name),
+        icon: AppIcon::new(app_logos::logo_url(view, id, None), &client.name),
         has_uploaded_logo: view.app_logo(id).is_some(),
         kind: AppKind::of(client),
         has_ways_back: client.grants.contains("authorization_code"),
@@ -267,12 +267,12 @@ fn page<'a>(
         },
         start: start_url(id, client, &view.issuer_for(client)),
         issuer: view.issuer_for(client).into_owned(),
-        default_minutes: minutes(u32::try_from(view.access_ttl().as_secs()).unwrap_or(u32::MAX)),
-        access: access.in_words(&console.app.text),
-        scopes: scopes(view, &said),
-        said,
-        use_basis: super::access::enabled_snapshot(view, id, client).basis(),
-        basis: snapshot(console, view, client).basis(),
+        default_minutes: format_minutes(u32::try_from(view.access_ttl().as_secs()).unwrap_or(u32::MAX)),
+        access: access.describe_access(&console.app.text),
+        scopes: scope_choices(view, &app_form),
+        said: app_form,
+        use_basis: super::access::enabled_snapshot(view, id, client).baseline(),
+        basis: snapshot(console, view, client).baseline(),
         protocol_form: (client.protocol() != AppProtocol::OpenId)
             .then(|| ProtocolForm::for_edit(&console.app.text, client)),
         problems: FieldErrors::default(),
@@ -287,27 +287,30 @@ pub(super) fn error_page(
     segment: &str,
     problem: &str,
 ) -> Response {
-    reject_form(&AppPage { problems: FieldErrors::of_error(problem, &[]), ..page(console, view, app, segment, "") })
+    reject_form(&AppPage {
+        problems: FieldErrors::from_error(problem, &[]),
+        ..build_page(console, view, app, segment, "")
+    })
 }
 
 /// Renders the page of an app with an error next to the logo field.
-pub(super) fn logo_refused(console: &Console, view: &View, app: (&str, &Client), problem: &str) -> Response {
+pub(super) fn logo_error_page(console: &Console, view: &View, app: (&str, &Client), problem: &str) -> Response {
     reject_form(&AppPage {
-        problems: FieldErrors::one("logo", problem),
-        ..page(console, view, app, &segment(app.0), "")
+        problems: FieldErrors::single("logo", problem),
+        ..build_page(console, view, app, &path_segment(app.0), "")
     })
 }
 
 /// The custom scopes, and those of the app's scopes that are not defined.
-fn scopes(view: &View, said: &AppForm) -> Vec<ScopeChoice> {
+fn scope_choices(view: &View, app_form: &AppForm) -> Vec<ScopeChoice> {
     let defined = view.all::<Scope>("").take(MAX_SCOPES);
     let defined = defined.map(|(name, scope)| (name.to_string(), scope.description.clone()));
     let mut all: BTreeMap<String, String> = defined.collect();
-    for own in said.scopes.iter().filter(|scope| !STANDARD_SCOPES.contains(&scope.as_str())) {
+    for own in app_form.scopes.iter().filter(|scope| !STANDARD_SCOPES.contains(&scope.as_str())) {
         all.entry(own.clone()).or_default();
     }
     all.into_iter()
-        .map(|(name, means)| ScopeChoice { is_allowed: said.scopes.contains(&name), name, means })
+        .map(|(name, means)| ScopeChoice { is_allowed: app_form.scopes.contains(&name), name, means })
         .collect()
 }
 
@@ -316,9 +319,9 @@ fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
         return ProtocolForm::for_edit(&console.app.text, client).snapshot(client).text("name", &client.name);
     }
     let stored = AppForm::of(client);
-    let allowed = scopes(view, &stored).into_iter().filter(|scope| scope.is_allowed).map(|scope| scope.name);
+    let allowed = scope_choices(view, &stored).into_iter().filter(|scope| scope.is_allowed).map(|scope| scope.name);
     let uris = ["redirect_uris", "post_logout_redirect_uris", "backchannel_logout_uri"];
-    Snapshot::of_app(client)
+    Snapshot::for_app(client)
         .text("name", &stored.name)
         .field("redirect_uris", FieldKind::Lines, &stored.redirect_uris)
         .field("post_logout_redirect_uris", FieldKind::Lines, &stored.post_logout_redirect_uris)
@@ -327,7 +330,7 @@ fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
         .field("scope", FieldKind::Choices, &Vec::from_iter(allowed).join("\n"))
         .checkbox("access_token_claims", stored.access_token_claims)
         .checkbox("current_names", stored.current_names)
-        .omitting(uris.into_iter().filter(|_| !client.grants.contains("authorization_code")))
+        .with_omitted(uris.into_iter().filter(|_| !client.grants.contains("authorization_code")))
 }
 
 async fn edit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
@@ -341,14 +344,14 @@ async fn edit(console: Console, PathParams(id): PathParams, request: Request) ->
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<Edit>) -> Response {
+async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
     if client.protocol() != AppProtocol::OpenId {
         return edit_protocol_fields(console, &edit, (id, client), file).await;
     }
-    let said = AppForm::from_form(form, client);
-    let changed = match said.changes(&AppForm::of(client)) {
+    let app_form = AppForm::from_form(form, client);
+    let changed = match app_form.changes(&AppForm::of(client)) {
         Ok(profile) => {
             let question = EditClient { id: id.to_owned(), profile };
             console.save(&edit, question).await.map_err(|error| error.message)
@@ -358,12 +361,12 @@ async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<Edit>
         }
     };
     match changed {
-        Ok((_, receipt)) => console.done(&format!("/ui/apps/{}", segment(id)), "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_done(&format!("/ui/apps/{}", path_segment(id)), "saved", &receipt),
         Err(message) => {
-            let segment = segment(id);
-            let page = page(console, view, (id, client), &segment, "");
-            let (scopes, problems) = (scopes(view, &said), FieldErrors::of_error(&message, &FIELDS));
-            reject_form(&AppPage { said, scopes, problems, basis: edit.basis.clone(), ..page })
+            let segment = path_segment(id);
+            let page = build_page(console, view, (id, client), &segment, "");
+            let (scopes, problems) = (scope_choices(view, &app_form), FieldErrors::from_error(&message, &FIELDS));
+            reject_form(&AppPage { said: app_form, scopes, problems, basis: edit.basis.clone(), ..page })
         }
     }
 }
@@ -371,24 +374,24 @@ async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<Edit>
 /// Saves the form of a forward auth, LDAP, SAML or MCP app.
 async fn edit_protocol_fields(
     console: &Console,
-    edit: &Edit,
+    edit: &SaveAttempt,
     (id, client): (&str, &Client),
     file: Option<&Bytes>,
 ) -> Response {
-    let (mut fields, segment) = (ProtocolForm::for_edit(&console.app.text, client), segment(id));
+    let (mut fields, segment) = (ProtocolForm::for_edit(&console.app.text, client), path_segment(id));
     let name = edit.form.get("name").unwrap_or_default().trim().to_owned();
-    let problems = match fields.submit(&edit.form, file) {
+    let problems = match fields.apply_submission(&edit.form, file) {
         Ok(mut profile) => {
             profile.extend((name != client.name).then(|| ("client_name".to_owned(), json!(name))));
             let question = EditClient { id: id.to_owned(), profile: profile.into() };
             match console.save(edit, question).await {
-                Ok((_, receipt)) => return console.done(&format!("/ui/apps/{segment}"), "saved", &receipt),
-                Err(error) => fields.problems(&error.message),
+                Ok((_, receipt)) => return console.redirect_done(&format!("/ui/apps/{segment}"), "saved", &receipt),
+                Err(error) => fields.field_errors(&error.message),
             }
         }
         Err(problems) => problems.translated(&console.app.text),
     };
-    let said = AppForm { name, ..AppForm::of(client) };
-    let page = page(console, &edit.view, (id, client), &segment, "");
-    reject_form(&AppPage { said, protocol_form: Some(fields), problems, basis: edit.basis.clone(), ..page })
+    let app_form = AppForm { name, ..AppForm::of(client) };
+    let page = build_page(console, &edit.view, (id, client), &segment, "");
+    reject_form(&AppPage { said: app_form, protocol_form: Some(fields), problems, basis: edit.basis.clone(), ..page })
 }

@@ -1,10 +1,10 @@
-//! Explains in plain words why a sign-in at an app failed, and how to fix it. The audit trail has the protocol's error.
+//! Explains why a sign-in to an app failed and how to fix it, based on the protocol error in the audit log.
 
 use serde_json::Value;
 use symbolon_core::state::Client;
 
 use super::Console;
-use super::launch_url::{display_host, segment};
+use super::launch_url::{display_host, path_segment};
 use crate::http::admin::audit_log::{identify_refusal, split_error_code};
 use crate::http::console::audit_format::url_safe;
 use crate::i18n::SafeHtml;
@@ -59,9 +59,9 @@ impl FailureCause {
         let (record, first_clause) = identify_refusal(line);
         let id = first_clause.filter(|id| matches!(*id, "redirect_uri_not_registered" | "redirect_uri_mismatch"));
         match (split_error_code(reason).0, id.or(record["id"].as_str()).unwrap_or_default()) {
-            (_, "post_logout_redirect_uri_not_registered") => FailureCause::PostLogoutUri(address_in(reason)),
+            (_, "post_logout_redirect_uri_not_registered") => FailureCause::PostLogoutUri(extract_url(reason)),
             (_, "redirect_uri_not_registered" | "redirect_uri_register_hint" | "redirect_uri_near_miss") => {
-                FailureCause::RedirectUri(address_in(reason))
+                FailureCause::RedirectUri(extract_url(reason))
             }
             (_, "redirect_uri_parameter_missing") => FailureCause::NoRedirectUri,
             (_, "field_missing") if record["args"]["name"] == "redirect_uri" => FailureCause::NoRedirectUri,
@@ -91,15 +91,15 @@ impl FailureCause {
     /// Explains the cause in the reader's language, with its remedies.
     pub(super) fn explain<'a>(&self, console: &'a Console, (id, client): (&str, &Client)) -> Diagnosis<'a> {
         let (texts, site, app) = (&console.app.text, console.app.site(), client.name.as_str());
-        let (text, own) = (&texts.app_trouble, format!("/ui/apps/{}", segment(id)));
-        let settings = || AppRemedy::page(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
+        let (text, own) = (&texts.app_trouble, format!("/ui/apps/{}", path_segment(id)));
+        let settings = || AppRemedy::page_link(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
         let form = |label, field, value: &str| {
             let field = Some((field, value.to_owned()));
             AppRemedy { label, address: site.at(&format!("{own}/trial")), field }
         };
         let (says, mends) = match self {
             FailureCause::ClientAuthentication if client.auth_method.has_secret() => {
-                let new = AppRemedy::page(texts.app_secret.go(), site.at(&format!("{own}/secret")));
+                let new = AppRemedy::page_link(texts.app_secret.go(), site.at(&format!("{own}/secret")));
                 (vec![text.secret(app)], vec![new, settings()])
             }
             FailureCause::ClientAuthentication if !client.is_confidential() => {
@@ -112,7 +112,7 @@ impl FailureCause {
                 (says.chain(warning).collect(), vec![form(text.allow(), "address", address)])
             }
             FailureCause::RedirectUri(None) => {
-                let page = AppRemedy::page(texts.one_app.ways_back(), site.at(&own));
+                let page = AppRemedy::page_link(texts.one_app.ways_back(), site.at(&own));
                 (vec![text.some_address(app)], vec![page])
             }
             FailureCause::PostLogoutUri(Some(address)) => {
@@ -124,7 +124,7 @@ impl FailureCause {
                 )
             }
             FailureCause::PostLogoutUri(None) => {
-                let page = AppRemedy::page(texts.one_app.after_sign_out(), site.at(&own));
+                let page = AppRemedy::page_link(texts.one_app.after_sign_out(), site.at(&own));
                 (vec![text.some_sign_out_address(app)], vec![page])
             }
             FailureCause::NoRedirectUri => (vec![text.no_address(app)], vec![settings()]),
@@ -152,7 +152,7 @@ impl FailureCause {
 }
 
 impl<'a> AppRemedy<'a> {
-    pub(super) fn page(label: SafeHtml<'a>, address: String) -> AppRemedy<'a> {
+    pub(super) fn page_link(label: SafeHtml<'a>, address: String) -> AppRemedy<'a> {
         AppRemedy { label, address, field: None }
     }
 }
@@ -161,19 +161,19 @@ impl<'a> Diagnosis<'a> {
     /// A user was denied access to the app. The remedy links to the page that explains why.
     pub(super) fn access_denied(console: &'a Console, (id, client): (&str, &Client), user: &str) -> Diagnosis<'a> {
         let (text, page) = (&console.app.text, format!("/ui/people/{}/why?app={}", url_safe(user), url_safe(id)));
-        let mends = vec![AppRemedy::page(text.person.see_why(), console.app.site().at(&page))];
+        let mends = vec![AppRemedy::page_link(text.person.see_why(), console.app.site().at(&page))];
         Diagnosis { says: vec![text.app_trial.barred(user, &client.name)], mends, is_doubtful: false }
     }
 
     /// A request had an unknown client id, and no request arrived with this app's id.
     pub(super) fn unknown_id(console: &'a Console, (id, client): (&str, &Client), named: &str) -> Diagnosis<'a> {
-        let settings = console.app.site().at(&format!("/ui/apps/{}/settings", segment(id)));
+        let settings = console.app.site().at(&format!("/ui/apps/{}/settings", path_segment(id)));
         let text = &console.app.text;
         let says = match named {
             "" => text.app_trouble.no_id(&client.name, id),
             named => text.app_trouble.other_id(named, &client.name, id),
         };
-        let mends = vec![AppRemedy::page(text.app_trial.settings(), settings)];
+        let mends = vec![AppRemedy::page_link(text.app_trial.settings(), settings)];
         Diagnosis { says: vec![says], mends, is_doubtful: false }
     }
 }
@@ -186,7 +186,7 @@ fn expected_host<'a>(client: &'a Client, address: &str) -> Option<&'a str> {
 }
 
 /// The address in a refusal. One that was cut off or has unusual characters is left out.
-fn address_in(reason: &str) -> Option<String> {
+fn extract_url(reason: &str) -> Option<String> {
     let (_, rest) = reason.split_once(": \"")?;
     let (address, _) = rest.split_once('"')?;
     let is_whole = !address.contains('\\') && address.chars().count() < MAX_ADDRESS_CHARS;

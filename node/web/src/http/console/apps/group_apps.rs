@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use symbolon_core::state::{Client, View};
 
 use super::access::AccessSummary;
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::settings::recipe_of;
 use super::user_facing_apps;
 use crate::i18n::{SafeHtml, Texts};
@@ -14,7 +14,7 @@ use crate::recipes::Role;
 /// The most apps that a group's page lists in each category.
 const MAX_LISTED: usize = 50;
 
-/// The apps for people, sorted by how they relate to one group.
+/// The user-facing apps, grouped by their relation to one group.
 #[derive(Default)]
 pub(in crate::http::console) struct GroupApps<'a> {
     /// Apps that are for this group, or in which it gives a role.
@@ -56,12 +56,12 @@ impl<'a> GroupApps<'a> {
         let mut found = GroupApps::default();
         for (id, client) in user_facing_apps(view) {
             let summary = AccessSummary::of(view, id);
-            let groups = summary.for_groups();
-            let roles = roles_of(client).filter(|(of, _)| *of == group);
+            let groups = summary.allowed_groups();
+            let roles = role_groups(client).filter(|(of, _)| *of == group);
             let app = GroupAppRow {
                 name: &client.name,
-                page: format!("/ui/apps/{}", segment(id)),
-                roles: roles.map(|(_, role)| SafeHtml::with_code(&text.say(&role.about))).collect(),
+                page: format!("/ui/apps/{}", path_segment(id)),
+                roles: roles.map(|(_, role)| SafeHtml::with_code(&text.localize_text(&role.about))).collect(),
                 groups: groups.as_ref().map(|groups| groups.join(", ")).unwrap_or_default(),
             };
             match groups {
@@ -77,8 +77,8 @@ impl<'a> GroupApps<'a> {
     }
 }
 
-/// The groups that give people a role in an app, each with the role.
-fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
+/// The groups that give users a role in an app, each with the role.
+fn role_groups(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
     let chosen = |role: &Role| client.recipe.as_ref()?.get(&role.name).map(String::as_str);
     let roles = recipe_of(client).into_iter().flat_map(|recipe| &recipe.role);
     roles.map(move |role| (chosen(role).unwrap_or(&role.group), role))
@@ -88,8 +88,8 @@ fn roles_of(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
 /// role is affected.
 pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
     let summary = AccessSummary::of(view, id);
-    let groups = summary.for_groups().filter(|groups| !groups.is_empty())?;
-    let closed: BTreeSet<&str> = roles_of(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
+    let groups = summary.allowed_groups().filter(|groups| !groups.is_empty())?;
+    let closed: BTreeSet<&str> = role_groups(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
     let closed: Vec<&str> = closed.into_iter().map(|group| view.group_name(group)).collect();
     let groups: Vec<&str> = groups.into_iter().map(|group| view.group_name(group)).collect();
     (!closed.is_empty()).then(|| (closed.join(", "), groups.join(", ")))

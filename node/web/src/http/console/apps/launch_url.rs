@@ -1,4 +1,4 @@
-//! Finds the URL at which people open an app in a browser.
+//! Finds the URL at which users open an app in a browser.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use symbolon_core::uri;
 use symbolon_server_base::formats::urls;
 use symbolon_server_base::net::dial::Target;
 
-use crate::recipes::known;
+use crate::recipes::built_in_recipe;
 
 /// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
 pub(in crate::http::console) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {
@@ -22,21 +22,21 @@ pub(in crate::http::console) fn start_url(id: &str, client: &Client, issuer: &st
     if let Some(home) = client.client_uri.as_deref().filter(|home| is_http_url(home)) {
         return Some(home.to_owned());
     }
-    let address = by_recipe(client).or_else(|| origin(client))?;
+    let address = url_from_recipe(client).or_else(|| redirect_origin(client))?;
     // `localhost` leads each person to their own machine, so use it only if the issuer is on loopback too.
     (is_loopback(issuer) || !is_loopback(&address)).then_some(address)
 }
 
 /// The address entered when the app was connected, with the sign-in path from its recipe.
-fn by_recipe(client: &Client) -> Option<String> {
+fn url_from_recipe(client: &Client) -> Option<String> {
     let chosen = client.recipe.as_ref()?;
     let address = chosen.get("address")?.split_whitespace().next().filter(|address| is_http_url(address))?;
-    let start = chosen.get("recipe").and_then(|name| known(name)?.start_at(address, chosen));
+    let start = chosen.get("recipe").and_then(|name| built_in_recipe(name)?.sign_in_url(address, chosen));
     Some(start.unwrap_or_else(|| address.to_owned()))
 }
 
 /// The origin of the app's first redirect URI.
-fn origin(client: &Client) -> Option<String> {
+fn redirect_origin(client: &Client) -> Option<String> {
     let back = client.redirect_uris.iter().find(|back| is_http_url(back))?;
     Some(urls::origin_as_written(back)? + "/")
 }
@@ -55,7 +55,7 @@ pub(super) fn display_host(address: &str) -> &str {
 }
 
 /// Encodes a client id as a path segment. Ids that were chosen by hand may contain any character.
-pub(super) fn segment(id: &str) -> Cow<'_, str> {
+pub(super) fn path_segment(id: &str) -> Cow<'_, str> {
     match id {
         // Unescaped, `new` would be the path of the page for new apps.
         "new" => "%6Eew".into(),

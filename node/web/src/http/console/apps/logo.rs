@@ -6,15 +6,15 @@ use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
 use symbolon_core::request::Receipt;
 use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
 
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::settings::app_not_found;
 use super::{Console, detail};
-use crate::http::console::routing::{Need, Routes, post};
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::console::routing::{Requirement, Routes, post};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::setup::branding::Logo;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/logo", post(submit, Need::CHANGE))
+    Routes::new().route("/ui/apps/{id}/logo", post(submit, Requirement::CHANGE))
 }
 
 async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Response {
@@ -22,8 +22,10 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     match outcome {
-        Ok(receipt) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
-        Err(problem) => detail::logo_refused(&console, &view, (&id, client), &console.app.text.say(&problem)),
+        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{}", path_segment(&id)), "saved", &receipt),
+        Err(problem) => {
+            detail::logo_error_page(&console, &view, (&id, client), &console.app.text.localize_text(&problem))
+        }
     }
 }
 
@@ -33,11 +35,11 @@ async fn apply(console: &Console, id: String, request: Request) -> Result<Receip
         _ => error.message,
     })?;
     let changed = if form.get("remove").is_some() {
-        console.change(RemoveAppLogo { id }, &Wait::default()).await
+        console.apply_change(RemoveAppLogo { id }, &WaitParams::default()).await
     } else {
         let logo = Logo::parse(&file.unwrap_or_default(), MAX_APP_LOGO_BYTES)?;
         let question = SetAppLogo { id, media_type: logo.content_type, image: logo.bytes.into() };
-        console.change(question, &Wait::default()).await
+        console.apply_change(question, &WaitParams::default()).await
     };
     changed.map(|((), receipt)| receipt).map_err(|error| error.message)
 }

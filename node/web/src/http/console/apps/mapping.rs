@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{ClaimMapping, ClaimSource, ClaimTarget, Client, View};
 
-use super::claims::{find, path};
+use super::claims::{claims_path, find_mappable_app};
 use super::new::FieldErrors;
 use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::console::parameter;
-use crate::http::edit_form::{self, Edit, FieldKind, FormBaseline, Snapshot};
+use crate::http::console::query_param;
+use crate::http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, FormFields, PathParams};
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::i18n::{SafeHtml, Texts};
@@ -111,7 +111,7 @@ fn field_texts<'a>(texts: &'a Texts, source: ClaimSource, field: &str) -> (SafeH
     }
 }
 
-fn input<'a>(texts: &'a Texts, source: ClaimSource, name: &'static str, value: String) -> Input<'a> {
+fn build_input<'a>(texts: &'a Texts, source: ClaimSource, name: &'static str, value: String) -> Input<'a> {
     let (text, literal) = (&texts.mappings, |name: &'static str| (name, SafeHtml::escape(name)));
     let choices = match name {
         "from" if source == ClaimSource::Property => ClaimMapping::PROPERTIES.iter().copied().map(literal).collect(),
@@ -125,30 +125,30 @@ fn input<'a>(texts: &'a Texts, source: ClaimSource, name: &'static str, value: S
     Input { name, label, help, choices: choices.collect(), value }
 }
 
-fn targets_of(mapping: &ClaimMapping) -> BTreeSet<String> {
+fn target_names(mapping: &ClaimMapping) -> BTreeSet<String> {
     mapping.source.targets().iter().filter(|target| mapping.applies_to(**target)).map(wire_name).collect()
 }
 
 /// The stored mapping, or a blank one with this source.
-fn initial(stored: Option<&ClaimMapping>, source: Option<&str>) -> Option<ClaimMapping> {
+fn initial_mapping(stored: Option<&ClaimMapping>, source: Option<&str>) -> Option<ClaimMapping> {
     stored.cloned().or_else(|| serde_json::from_value(json!({ "source": source })).ok())
 }
 
 fn snapshot(text: &Texts, client: &Client, name: &str) -> Snapshot {
     let stored = client.claim_mappings.get(name);
-    let mut snapshot = Snapshot::of_app(client).about(name, stored.is_some());
+    let mut snapshot = Snapshot::for_app(client).with_subject(name, stored.is_some());
     let Some(mapping) = stored else { return snapshot };
     let values = json!(mapping);
     for field in FIELDS.into_iter().filter(|field| mapping.source.accepts(field)) {
         snapshot =
-            snapshot.text(field, &wire_name(&values[field])).labeled(field_texts(text, mapping.source, field).0);
+            snapshot.text(field, &wire_name(&values[field])).with_label(field_texts(text, mapping.source, field).0);
     }
-    let targets = Vec::from_iter(targets_of(mapping)).join("\n");
-    snapshot.assuming("source", mapping.source).field("targets", FieldKind::Choices, &targets)
+    let targets = Vec::from_iter(target_names(mapping)).join("\n");
+    snapshot.with_assumption("source", mapping.source).field("targets", FieldKind::Choices, &targets)
 }
 
 /// The page with the values of `form`, or else of the mapping.
-fn page<'a>(
+fn build_page<'a>(
     console: &'a Console,
     (id, client): (&str, &'a Client),
     (name, mapping): (&'a str, &ClaimMapping),
@@ -158,14 +158,14 @@ fn page<'a>(
         (&console.app.text, console.frame(MenuItem::Apps, ""), mapping.source, json!(mapping));
     let value =
         |field| form.map_or_else(|| wire_name(&stored[field]), |it| it.get(field).unwrap_or_default().to_owned());
-    let chosen = form.map_or_else(|| targets_of(mapping), |form| form.all("targets").map(str::to_owned).collect());
+    let chosen = form.map_or_else(|| target_names(mapping), |form| form.all("targets").map(str::to_owned).collect());
     let target = |target: &ClaimTarget| {
         let value = wire_name(target);
         Choice { is_chosen: chosen.contains(&value), label: target_label(text, *target), value }
     };
     let is_new = !client.claim_mappings.contains_key(name) || form.is_some_and(|form| form.get("new").is_some());
     MappingPage {
-        list: frame.at(&path(id)),
+        list: frame.at(&claims_path(id)),
         frame,
         client,
         name,
@@ -175,21 +175,21 @@ fn page<'a>(
         inputs: FIELDS
             .into_iter()
             .filter(|it| source.accepts(it))
-            .map(|it| input(text, source, it, value(it)))
+            .map(|it| build_input(text, source, it, value(it)))
             .collect(),
         targets: source.targets().iter().map(target).collect(),
-        basis: snapshot(text, client, if is_new { "" } else { name }).basis(),
+        basis: snapshot(text, client, if is_new { "" } else { name }).baseline(),
         problems: FieldErrors::default(),
     }
 }
 
 pub(super) async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let (view, query) = (console.view(), query.unwrap_or_default());
-    let Some(client) = find(&view, &id) else { return app_not_found(&console) };
-    let name = parameter(&query, "name").unwrap_or_default();
-    match initial(client.claim_mappings.get(&name), parameter(&query, "source").as_deref()) {
-        Some(mapping) => render(&page(&console, (&id, client), (&name, &mapping), None)),
-        None => see_other(&console.app.site().at(&path(&id))),
+    let Some(client) = find_mappable_app(&view, &id) else { return app_not_found(&console) };
+    let name = query_param(&query, "name").unwrap_or_default();
+    match initial_mapping(client.claim_mappings.get(&name), query_param(&query, "source").as_deref()) {
+        Some(mapping) => render(&build_page(&console, (&id, client), (&name, &mapping), None)),
+        None => see_other(&console.app.site().at(&claims_path(&id))),
     }
 }
 
@@ -201,13 +201,13 @@ pub(super) async fn edit(
     let form = read::form(request.into_body()).await?;
     let name = form.get("name").unwrap_or_default().trim();
     let shown = if form.get("new").is_some() { "" } else { name };
-    let snapshot = |view: &View| Some(snapshot(&console.app.text, find(view, &id)?, shown));
+    let snapshot = |view: &View| Some(snapshot(&console.app.text, find_mappable_app(view, &id)?, shown));
     let save = |edit| save(&console, &id, name, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
 /// The mapping that the form describes, with `null` in each unset field.
-fn submitted(form: &FormFields, before: &ClaimMapping) -> Value {
+fn mapping_from_form(form: &FormFields, before: &ClaimMapping) -> Value {
     let mut mapping = json!(before);
     for field in FIELDS {
         mapping[field] = match form.get(field) {
@@ -218,33 +218,34 @@ fn submitted(form: &FormFields, before: &ClaimMapping) -> Value {
         };
     }
     let targets: BTreeSet<String> = form.all("targets").map(str::to_owned).collect();
-    if targets != targets_of(before) {
+    if targets != target_names(before) {
         mapping["targets"] = json!(targets);
     }
     mapping
 }
 
-async fn save(console: &Console, id: &str, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
-    let (client, form) = (find(&edit.view, id).ok_or_else(|| app_not_found(console))?, &edit.form);
+async fn save(console: &Console, id: &str, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
+    let (client, form) = (find_mappable_app(&edit.view, id).ok_or_else(|| app_not_found(console))?, &edit.form);
     let (stored, is_new) = (client.claim_mappings.get(name), form.get("new").is_some());
-    let before = initial(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| app_not_found(console))?;
-    let after = form.get("remove").is_none().then(|| submitted(form, &before));
+    let before =
+        initial_mapping(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| app_not_found(console))?;
+    let after = form.get("remove").is_none().then(|| mapping_from_form(form, &before));
     let problems = if is_new && stored.is_some() {
-        FieldErrors::one("name", console.app.text.mappings.name_taken().plain())
+        FieldErrors::single("name", console.app.text.mappings.name_taken().plain())
     } else {
         let profile = json!({ "claim_mappings": { name: after } });
         match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-            Ok((_, receipt)) => return Ok(console.done(&path(id), "saved", &receipt)),
+            Ok((_, receipt)) => return Ok(console.redirect_done(&claims_path(id), "saved", &receipt)),
             Err(error) => {
                 let shown = FIELDS.into_iter().filter(|field| before.source.accepts(field)).chain(["targets"]);
                 let mut fields = Vec::from_iter(shown.map(|field| (field, field)));
                 fields.push(("claim_mappings", ""));
                 let message =
                     error.message.strip_prefix(&format!("claim_mappings.{name}.")).unwrap_or(&error.message);
-                FieldErrors::of_error(message, &fields).translated(&console.app.text)
+                FieldErrors::from_error(message, &fields).translated(&console.app.text)
             }
         }
     };
-    let page = page(console, (id, client), (name, &before), Some(form));
+    let page = build_page(console, (id, client), (name, &before), Some(form));
     Ok(reject_form(&MappingPage { problems, basis: edit.basis.clone(), ..page }))
 }

@@ -31,17 +31,17 @@ use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Wall;
 
 pub(super) use self::access::{describe_rule, set_denial};
-use self::launch_url::{display_host, segment};
+use self::launch_url::{display_host, path_segment};
 use super::frame::{Frame, MenuItem};
-use super::{Console, parameter};
+use super::{Console, query_param};
 use crate::http::account::date_element;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::sign_in_pages::initial_of;
 use crate::http::pages::app_logos;
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
+use crate::recipes::built_in_recipe;
 use crate::recipes::connect::id_and_prefix;
-use crate::recipes::known;
 
 pub(super) use self::group_apps::{GroupAppRow, GroupApps};
 pub(super) use self::launch_url::{is_loopback, start_url};
@@ -56,7 +56,7 @@ const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps", get(list, Need::VIEW))
+        .route("/ui/apps", get(list, Requirement::VIEW))
         .merge(new::routes())
         .merge(protocol_new::routes())
         .merge(detail::routes())
@@ -104,23 +104,23 @@ impl<T> SearchResults<T> {
         SearchResults { shown, total, typed, number, size, more: Vec::new() }
     }
 
-    pub(super) fn pages(&self) -> usize {
+    pub(super) fn page_count(&self) -> usize {
         self.total.div_ceil(self.size)
     }
 
     /// Whether the page shows a search field. A short list of apps needs none.
     pub(super) fn has_search(&self) -> bool {
-        self.pages() > 1 || !self.typed.is_empty()
+        self.page_count() > 1 || !self.typed.is_empty()
     }
 
     /// The query string of the previous page.
-    pub(super) fn before(&self) -> Option<String> {
+    pub(super) fn previous_query(&self) -> Option<String> {
         (self.number > 1).then(|| self.at(self.number - 1))
     }
 
     /// The query of the next page.
     pub(super) fn next(&self) -> Option<String> {
-        (self.number < self.pages()).then(|| self.at(self.number + 1))
+        (self.number < self.page_count()).then(|| self.at(self.number + 1))
     }
 
     fn at(&self, number: usize) -> String {
@@ -145,7 +145,7 @@ pub(super) fn matches_search(id: &str, client: &Client, typed: &str) -> bool {
 
 /// The additional clients that recipes registered for apps. Pages show an app as its first client.
 pub(super) fn all_additional_clients(view: &View) -> BTreeSet<String> {
-    let recipe = |client: &Client| known(client.recipe.as_ref()?.get("recipe")?);
+    let recipe = |client: &Client| built_in_recipe(client.recipe.as_ref()?.get("recipe")?);
     let of = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
         let further = recipe(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
         further.map(|further| id_and_prefix(id, &further.suffix).0).collect()
@@ -261,7 +261,7 @@ struct AppsPage<'a> {
 struct AppRow<'a> {
     id: &'a str,
     name: &'a str,
-    /// The address at which people open the app, or else its id.
+    /// The URL at which users open the app, or else its ID.
     place: String,
     icon: AppIcon,
     kind: AppKind,
@@ -275,7 +275,7 @@ struct AppRow<'a> {
 
 impl AppRow<'_> {
     fn segment(&self) -> String {
-        segment(self.id).into_owned()
+        path_segment(self.id).into_owned()
     }
 
     fn proof<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
@@ -300,9 +300,9 @@ impl AppsPage<'_> {
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let view = console.view();
-    let typed = parameter(&query, "q").unwrap_or_default();
-    let kind = parameter(&query, "kind").and_then(|kind| AppKind::parse(&kind));
-    let number = parameter(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
+    let typed = query_param(&query, "q").unwrap_or_default();
+    let kind = query_param(&query, "kind").and_then(|kind| AppKind::parse(&kind));
+    let number = query_param(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
     let mut found: Vec<(&Arc<str>, &Client)> = view
         .all::<Client>("")
         .filter(|(id, client)| {
@@ -313,8 +313,8 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut apps = SearchResults::new(found, typed, number, PAGE_SIZE);
     apps.more.extend(kind.map(|kind| ("kind", kind.name().to_owned())));
     console.app.uses.wait_for_build(&console.app).await;
-    let uses = console.app.uses.with(&console.app, &view, |index| {
-        let use_of = |(id, _): &(&Arc<str>, &Client)| index.latest(&[id]);
+    let uses = console.app.uses.with_index(&console.app, &view, |index| {
+        let use_of = |(id, _): &(&Arc<str>, &Client)| index.latest_sign_in(&[id]);
         apps.shown.iter().map(use_of).collect::<Vec<_>>()
     });
     let has_uses = uses.is_some();
@@ -324,8 +324,8 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         let start =
             client.protocol_urls().next().cloned().or_else(|| start_url(id, client, &view.issuer_for(client)));
         let place = start.map_or_else(|| id.to_string(), |start| display_host(&start).to_owned());
-        let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
-        let icon = AppIcon::new(app_logos::url(&view, id, None), &client.name);
+        let is_out_of_use = access::AccessSummary::of(&view, id).denies_all();
+        let icon = AppIcon::new(app_logos::logo_url(&view, id, None), &client.name);
         AppRow {
             id,
             name: &client.name,

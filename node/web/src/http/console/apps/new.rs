@@ -9,30 +9,30 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, new_client};
 use symbolon_core::request::{Receipt, Refusal};
-use symbolon_core::state::{Claimant, Client, Group, Namespace};
+use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
 use zeroize::Zeroizing;
 
-use super::access::{AccessSummary, names};
+use super::access::{AccessSummary, split_group_names};
 use super::protocol_new::ProtocolChoice;
-use super::settings::{Occasion, SettingsSource, common_values, saved_query, show};
+use super::settings::{DisplayReason, SettingsSource, common_values, saved_query, show};
 use super::verification::Verification;
 use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::console::parameter;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::query_param;
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
-use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::app_logos;
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::{SafeHtml, Texts};
-use crate::recipes::connect::{ConnectRequest, id_and_prefix, origin, slug, with_defaults};
-use crate::recipes::{Addresses, Recipe, Values, all_known, known};
+use crate::recipes::connect::{ConnectRequest, id_and_prefix, normalize_origin, slugify, with_defaults};
+use crate::recipes::{AddressCount, Recipe, RecipeValues, built_in_recipe, built_in_recipes};
 
 /// The recipe name in the URL for an app without a recipe.
 const NO_RECIPE: &str = "none";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/new", get(choose, Need::VIEW).post(connect, Need::CHANGE))
+    Routes::new().route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(connect, Requirement::CHANGE))
 }
 
 /// The page that lists the apps for which a recipe exists.
@@ -52,7 +52,7 @@ impl ChoicePage<'_> {
     }
 
     fn verification(&self, recipe: &Recipe) -> Verification {
-        Verification::of(&self.frame.text, recipe)
+        Verification::for_recipe(&self.frame.text, recipe)
     }
 }
 
@@ -70,7 +70,7 @@ struct RecipePage<'a> {
 
 impl RecipePage<'_> {
     fn verification(&self) -> Verification {
-        Verification::of(&self.frame.text, self.recipe)
+        Verification::for_recipe(&self.frame.text, self.recipe)
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) struct FieldErrors(BTreeMap<String, String>);
 
 impl FieldErrors {
     /// A field with its problem.
-    pub(super) fn one(field: &str, problem: impl ToString) -> FieldErrors {
+    pub(super) fn single(field: &str, problem: impl ToString) -> FieldErrors {
         FieldErrors(BTreeMap::from([(field.to_owned(), problem.to_string())]))
     }
 
@@ -115,7 +115,9 @@ impl FieldErrors {
 
     /// Translates the messages that are still in English.
     pub(super) fn translated(self, text: &Texts) -> FieldErrors {
-        FieldErrors(self.0.into_iter().map(|(field, problem)| (field, text.say(&problem).into_owned())).collect())
+        FieldErrors(
+            self.0.into_iter().map(|(field, problem)| (field, text.localize_text(&problem).into_owned())).collect(),
+        )
     }
 
     fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
@@ -123,7 +125,7 @@ impl FieldErrors {
     }
 
     /// Assigns an error to the field that its message names first, if that is one of `fields`.
-    pub(super) fn of_error(message: &str, fields: &[(&str, &str)]) -> FieldErrors {
+    pub(super) fn from_error(message: &str, fields: &[(&str, &str)]) -> FieldErrors {
         let named = message.split_once(": ").and_then(|(name, problem)| {
             let name = name.split(['[', '.']).next().unwrap_or(name);
             let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
@@ -147,32 +149,32 @@ impl NewAppForm<'_> {
 
 /// Shows the recipes, or the form for the one that was chosen. The next page shows a secret, so this requires a fresh
 /// sign-in.
-async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
+async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let typed = parameter(&query, "q").unwrap_or_default();
-    let Some(chosen) = parameter(&query, "recipe") else {
+    let typed = query_param(&query, "q").unwrap_or_default();
+    let Some(chosen) = query_param(&query, "recipe") else {
         let frame = console.frame(MenuItem::Apps, &query);
         let text = &console.app.text;
         let mut others = ProtocolChoice::recipes();
         others.retain(|choice| {
             is_match(&typed, choice.title(), [&choice.about(text), &choice.kind().label(text).plain()])
         });
-        return render(&ChoicePage { frame, typed: &typed, recipes: matching(text, &typed), others });
+        return render(&ChoicePage { frame, typed: &typed, recipes: search_recipes(text, &typed), others });
     };
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
     // Restore the input from before the administrator signed in again.
-    let filled = parameter(&query, SAVED_FORM_PARAM)
+    let filled = query_param(&query, SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok())
         .unwrap_or_default();
-    form(&console, &chosen, NewAppForm { form: &filled, problems: FieldErrors::default() })
+    render_form(&console, &chosen, NewAppForm { form: &filled, problems: FieldErrors::default() })
 }
 
 /// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
-fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
+fn search_recipes(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
     let is_meant = |name: &str, recipe: &Recipe| is_match(typed, &recipe.title, [name, &recipe.about]);
-    let all = all_known().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
+    let all = built_in_recipes().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
     let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
     found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
     found
@@ -185,13 +187,13 @@ fn is_match(typed: &str, title: &str, others: [&str; 2]) -> bool {
     title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
 }
 
-fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
+fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
     let (frame, has_errors) = (console.frame(MenuItem::Apps, ""), !typed.problems.is_empty());
-    match known(chosen) {
+    match built_in_recipe(chosen) {
         Some(recipe) => {
             let recipe = &recipe.localized(&console.app.text);
-            let asked = recipe_inputs(&console.app.text, recipe);
-            form_response(&RecipePage { frame, recipe, known_as: chosen, asked, typed }, has_errors)
+            let inputs = recipe_inputs(&console.app.text, recipe);
+            form_response(&RecipePage { frame, recipe, known_as: chosen, asked: inputs, typed }, has_errors)
         }
         None => form_response(&GenericAppPage { frame, typed }, has_errors),
     }
@@ -221,15 +223,16 @@ pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response 
 async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
     let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
     let form_sent = FormFields::parse(&body)?;
-    let chosen = form_sent.get("recipe").filter(|name| known(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
+    let chosen =
+        form_sent.get("recipe").filter(|name| built_in_recipe(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
     if let Err(sign_in) = require_recent_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
         return Ok(sign_in);
     }
-    let connected = match known(&chosen) {
+    let connected = match built_in_recipe(&chosen) {
         Some(recipe) => register_from_recipe(&console, &chosen, recipe, &form_sent).await,
         None => register_generic(&console, &form_sent).await,
     };
-    Ok(connected.unwrap_or_else(|problems| form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
+    Ok(connected.unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
 }
 
 /// Registers an app as its recipe says, and makes the groups of its roles.
@@ -239,28 +242,29 @@ async fn register_from_recipe(
     recipe: &'static Recipe,
     form: &FormFields,
 ) -> Result<Response, FieldErrors> {
-    let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
+    let (addresses, chosen) = (parse_app_urls(console, recipe, form)?, parse_choices(console, recipe, form)?);
     let chosen = with_existing_groups(console, recipe, chosen)?;
     let title = form.get("name").unwrap_or(&recipe.title);
-    let id = if title == recipe.title { name.to_owned() } else { slug(title) };
-    let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(console, form)).collect();
+    let id = if title == recipe.title { name.to_owned() } else { slugify(title) };
+    let typed =
+        default_rule(console, recipe, &id, &chosen).into_iter().chain(access_rule_fields(console, form)).collect();
     let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
-    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::of_error(&problem, &[]))?;
+    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::from_error(&problem, &[]))?;
     let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
     // A recipe with several clients is registered whole, or not at all.
     check_ids_unused(console, &ids)?;
-    let wait = Wait::from_form(form.get("wait"));
+    let wait = WaitParams::from_form(form.get("wait"));
     let mut last = Receipt::default();
     for (suffix, profile) in profiles {
         let (id, dot) = id_and_prefix(&wanted.id, &suffix);
-        let (secret, receipt) = register(console, &id, profile, &wait).await?;
+        let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
         values.insert(format!("{dot}id"), id);
         values.extend(secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
         last = receipt;
     }
-    for (group, fields) in wanted.groups() {
+    for (group, fields) in wanted.role_groups() {
         last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = make_groups(console, form, &wait).await?.unwrap_or(last);
@@ -268,7 +272,11 @@ async fn register_from_recipe(
 }
 
 /// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
-fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) -> Result<Values, FieldErrors> {
+fn with_existing_groups(
+    console: &Console,
+    recipe: &Recipe,
+    mut chosen: RecipeValues,
+) -> Result<RecipeValues, FieldErrors> {
     let view = console.view();
     for role in &recipe.role {
         let Some(group) = chosen.get_mut(&role.name) else { continue };
@@ -276,9 +284,9 @@ fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) 
             *group = view.resolve_group(group).to_owned();
         }
         if view.get::<Group>(group).is_none() {
-            let by = if role.fixed { Claimant::Automation } else { Claimant::Administrator };
+            let by = if role.fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
             let claimed = view.claim_name(Namespace::Groups, group, by);
-            claimed.map_err(|fault| FieldErrors::one("", Refusal::from(fault)))?;
+            claimed.map_err(|fault| FieldErrors::single("", Refusal::from(fault)))?;
         }
     }
     Ok(chosen)
@@ -286,17 +294,17 @@ fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) 
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
 /// stays in force.
-pub(super) fn rule(console: &Console, form: &FormFields) -> Map<String, Value> {
-    let (view, typed) = (console.view(), names(form.get("for").unwrap_or_default()));
+pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<String, Value> {
+    let (view, typed) = (console.view(), split_group_names(form.get("for").unwrap_or_default()));
     let groups = Vec::from_iter(typed.into_iter().map(|group| view.resolve_group(group)));
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
 /// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
 /// with this id, and is left out while an older node would make the registration fail.
-fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &Values) -> Option<(String, Value)> {
+fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &RecipeValues) -> Option<(String, Value)> {
     let view = console.view();
-    let applies = AccessSummary::of(&view, id).for_groups().is_none() && view.older_members().is_empty();
+    let applies = AccessSummary::of(&view, id).allowed_groups().is_none() && view.older_members().is_empty();
     recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
 }
 
@@ -304,13 +312,13 @@ fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &Values) -
 pub(super) async fn make_groups(
     console: &Console,
     form: &FormFields,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<Option<Receipt>, FieldErrors> {
     let mut last = None;
-    for group in names(form.get("for").unwrap_or_default()) {
+    for group in split_group_names(form.get("for").unwrap_or_default()) {
         let view = console.view();
         // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
-        let claimed = view.claim_name(Namespace::Groups, group, Claimant::Administrator);
+        let claimed = view.claim_name(Namespace::Groups, group, NameClaimant::Administrator);
         if claimed.is_ok() {
             last = make_group(console, group, json!({}), wait).await?.or(last);
         }
@@ -323,11 +331,11 @@ async fn make_group(
     console: &Console,
     group: &str,
     fields: Value,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<Option<Receipt>, FieldErrors> {
     let exists = console.view().get::<Group>(group).is_some();
-    let result = console.change(EditGroup { name: group.to_owned(), fields }, wait).await;
-    let (_, receipt) = result.map_err(|error| FieldErrors::of_error(&error.message, &[]))?;
+    let result = console.apply_change(EditGroup { name: group.to_owned(), fields }, wait).await;
+    let (_, receipt) = result.map_err(|error| FieldErrors::from_error(&error.message, &[]))?;
     Ok((!exists).then_some(receipt))
 }
 
@@ -341,7 +349,7 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
         .unwrap_or(AppKind::Web);
     let mut problems = FieldErrors::default();
     let name = form.get("name").unwrap_or_default();
-    if slug(name).is_empty() {
+    if slugify(name).is_empty() {
         problems.add("name", text.no_name().plain());
     }
     let uris: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
@@ -364,12 +372,12 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
         AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
         AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
     }
-    profile.extend(rule(console, form));
-    let (id, wait) = (slug(name), Wait::from_form(form.get("wait")));
+    profile.extend(access_rule_fields(console, form));
+    let (id, wait) = (slugify(name), WaitParams::from_form(form.get("wait")));
     let mut values = common_values(&console.app, &[]);
     with_defaults(&mut profile, &values);
     check_ids_unused(console, std::slice::from_ref(&id))?;
-    let (secret, receipt) = register(console, &id, profile, &wait).await?;
+    let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
@@ -381,27 +389,33 @@ pub(super) fn connected_page(
     console: &Console,
     id: &str,
     form: &FormFields,
-    values: Values,
+    values: RecipeValues,
     receipt: &Receipt,
 ) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
-    let has_inherited_rule = rule(console, form).is_empty()
+    let has_inherited_rule = access_rule_fields(console, form).is_empty()
         && !view.app_rules(id).is_empty()
         && !AccessSummary::of(&view, id).is_recipe_default();
-    let shown =
-        SettingsSource { id, client, values, occasion: Occasion::Connected, notes: Vec::new(), has_inherited_rule };
+    let shown = SettingsSource {
+        id,
+        client,
+        values,
+        occasion: DisplayReason::Connected,
+        notes: Vec::new(),
+        has_inherited_rule,
+    };
     show(console, &view, shown, &saved_query(&view, receipt))
 }
 
 /// Reads from the form the URLs at which users open the app.
-fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, FieldErrors> {
+fn parse_app_urls(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, FieldErrors> {
     let mut problems = FieldErrors::default();
     let typed = form.get("address").unwrap_or_default().split_whitespace();
-    let addresses: Result<Vec<String>, String> = typed.map(origin).collect();
+    let addresses: Result<Vec<String>, String> = typed.map(normalize_origin).collect();
     match addresses {
-        Ok(addresses) if recipe.addresses.takes(addresses.len()) => return Ok(addresses),
-        Ok(_) if recipe.addresses == Addresses::None => return Ok(Vec::new()),
+        Ok(addresses) if recipe.addresses.allows_count(addresses.len()) => return Ok(addresses),
+        Ok(_) if recipe.addresses == AddressCount::None => return Ok(Vec::new()),
         Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).plain()),
         Err(problem) => problems.add("address", problem),
     }
@@ -409,7 +423,7 @@ fn addresses(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Ve
 }
 
 /// Reads the values chosen for a recipe's roles and questions from the form.
-fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Values, FieldErrors> {
+fn parse_choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<RecipeValues, FieldErrors> {
     let (mut chosen, mut problems) = (recipe.default_values(), FieldErrors::default());
     let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
     for name in roles.chain(recipe.ask.keys()) {
@@ -431,14 +445,14 @@ pub(super) fn check_ids_unused(console: &Console, ids: &[String]) -> Result<(), 
 }
 
 /// Registers an OAuth client, and assigns an error to its form field.
-async fn register(
+async fn register_client(
     console: &Console,
     id: &str,
     profile: Map<String, Value>,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
     let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
-    create(console, id, profile, wait).await.map_err(|message| FieldErrors::of_error(&message, &fields))
+    create(console, id, profile, wait).await.map_err(|message| FieldErrors::from_error(&message, &fields))
 }
 
 /// Registers a client in the same way as `POST /api/admin/clients`.
@@ -446,14 +460,14 @@ pub(super) async fn create(
     console: &Console,
     id: &str,
     mut profile: Map<String, Value>,
-    wait: &Wait,
+    wait: &WaitParams,
 ) -> Result<(Option<Zeroizing<String>>, Receipt), String> {
     profile.insert("client_id".into(), json!(id));
     let mut profile = Value::Object(profile);
     let question =
         ClientOptions::take(&mut profile).and_then(|given| Ok(CreateClientWithOptions(new_client(&profile)?, given)));
     let result = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
-        Ok(question) => console.change(question, wait).await,
+        Ok(question) => console.apply_change(question, wait).await,
         Err(error) => Err(error),
     };
     let (NewClientCredentials { secret, .. }, receipt) = result.map_err(|error| error.message)?;

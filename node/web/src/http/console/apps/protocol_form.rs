@@ -8,7 +8,7 @@ use symbolon_core::apps::{has_field, protocol_fields};
 use symbolon_core::state::{AppProtocol, Client, schema_of};
 use symbolon_server_base::config::decode_text;
 
-use super::access::names;
+use super::access::split_group_names;
 use super::new::FieldErrors;
 use crate::http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
 use crate::http::middleware::read::FormFields;
@@ -18,7 +18,7 @@ use crate::recipes::protocols::{self, METADATA_FIELD};
 use crate::saml::REQUESTED_FIELDS;
 
 /// The fields that select a protocol, that the core keeps in step with another field, or that metadata provides.
-const HIDDEN: [&str; 5] = ["protect", "ldap", "saml_acs_indexes", REQUESTED_FIELDS[0], REQUESTED_FIELDS[1]];
+const HIDDEN_FIELDS: [&str; 5] = ["protect", "ldap", "saml_acs_indexes", REQUESTED_FIELDS[0], REQUESTED_FIELDS[1]];
 
 /// The kind of control that edits a profile field.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,16 +72,16 @@ impl ProtocolForm {
             AppProtocol::Saml => &["saml_entity_id", "saml_acs_urls"],
             AppProtocol::Mcp => &["mcp_resource", "scope"],
         };
-        ProtocolForm::with(text, protocol, fields, &Value::Null)
+        ProtocolForm::with_fields(text, protocol, fields, &Value::Null)
     }
 
     /// The parameters of a SAML recipe.
     pub(super) fn for_recipe(text: &Texts, recipe: &'static Recipe) -> ProtocolForm {
         let fields = Vec::from_iter(recipe.ask.keys().map(String::as_str));
-        let mut form = ProtocolForm::with(text, AppProtocol::Saml, &fields, &Value::Null);
+        let mut form = ProtocolForm::with_fields(text, AppProtocol::Saml, &fields, &Value::Null);
         for (input, parameter) in form.inputs.iter_mut().zip(recipe.ask.values()) {
             let example = parameter.example.as_deref().unwrap_or_default();
-            input.help = SafeHtml::with_code(&format!("`{example}` ({})", text.say(&parameter.about)));
+            input.help = SafeHtml::with_code(&format!("`{example}` ({})", text.localize_text(&parameter.about)));
         }
         ProtocolForm { metadata: None, ..form }
     }
@@ -89,23 +89,29 @@ impl ProtocolForm {
     /// The fields of a registered app, with their current values.
     pub(super) fn for_edit(text: &Texts, client: &Client) -> ProtocolForm {
         let protocol = client.protocol();
-        let own = protocol_fields(protocol).iter().copied().filter(|field| !HIDDEN.contains(field));
+        let own = protocol_fields(protocol).iter().copied().filter(|field| !HIDDEN_FIELDS.contains(field));
         let home = matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Saml).then_some("client_uri");
         let identity = ["token_groups", "current_names"].into_iter();
         let identity =
             identity.filter(|field| has_field(protocol, field) && !protocol_fields(protocol).contains(field));
-        let warnings = attribute_warnings(client).iter().map(|warning| text.say(warning).into_owned()).collect();
+        let warnings =
+            attribute_warnings(client).iter().map(|warning| text.localize_text(warning).into_owned()).collect();
         ProtocolForm {
             warnings,
-            ..ProtocolForm::with(text, protocol, &Vec::from_iter(own.chain(home).chain(identity)), &json!(client))
+            ..ProtocolForm::with_fields(
+                text,
+                protocol,
+                &Vec::from_iter(own.chain(home).chain(identity)),
+                &json!(client),
+            )
         }
     }
 
-    fn with(text: &Texts, protocol: AppProtocol, fields: &[&'static str], profile: &Value) -> ProtocolForm {
+    fn with_fields(text: &Texts, protocol: AppProtocol, fields: &[&'static str], profile: &Value) -> ProtocolForm {
         let schema = schema_of::<Client>();
         let input = |name: &&'static str| {
             let property = &schema["properties"][name];
-            let (label, help) = wording(text, protocol, name, property);
+            let (label, help) = label_and_help(text, protocol, name, property);
             let (label, help) = (label.into_owned(), help.into_owned());
             Input { name, label, help, control: Control::of(property), value: display_value(&profile[name]) }
         };
@@ -120,7 +126,7 @@ impl ProtocolForm {
 
     /// Takes the submitted values. Returns the profile fields that differ from the former ones, with `null` for those
     /// that were cleared. Metadata, uploaded or pasted, provides the fields that were not changed by hand.
-    pub(super) fn submit(
+    pub(super) fn apply_submission(
         &mut self,
         form: &FormFields,
         file: Option<&Bytes>,
@@ -130,9 +136,9 @@ impl ProtocolForm {
             let typed = input.control.normalized(form.get(input.name).unwrap_or_default());
             if typed != input.value {
                 input.value = typed;
-                match input.parsed() {
+                match input.parse_value() {
                     Ok(value) => drop(changed.insert(input.name.to_owned(), value)),
-                    Err(message) => problem = Some(FieldErrors::one(input.name, message)),
+                    Err(message) => problem = Some(FieldErrors::single(input.name, message)),
                 }
             }
         }
@@ -143,13 +149,14 @@ impl ProtocolForm {
                 true => Ok(()),
                 false => protocols::merge_metadata(&mut changed, &document, &self.stored),
             });
-            problem = imported.err().map(|message| FieldErrors::one(METADATA_FIELD, message)).or(problem);
+            problem = imported.err().map(|message| FieldErrors::single(METADATA_FIELD, message)).or(problem);
         }
         problem.map_or(Ok(changed), Err)
     }
 
     pub(super) fn snapshot(&self, client: &Client) -> Snapshot {
-        let app = Snapshot::of_app(client).filtering(["token_groups", "mcp_clients", "saml_attributes", "scope"]);
+        let app =
+            Snapshot::for_app(client).with_filter_lists(["token_groups", "mcp_clients", "saml_attributes", "scope"]);
         self.inputs.iter().fold(app, |all, input| {
             let kind = match input.control {
                 Control::Lines => FieldKind::Lines,
@@ -157,20 +164,20 @@ impl ProtocolForm {
                 Control::Text if input.name == "scope" => FieldKind::Words,
                 Control::Text | Control::Number | Control::Json => FieldKind::Text,
             };
-            all.field(input.name, kind, &input.value).labeled(input.label.clone())
+            all.field(input.name, kind, &input.value).with_label(input.label.clone())
         })
     }
 
     /// The names of the fields, except for the metadata.
-    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+    pub(super) fn field_names(&self) -> impl Iterator<Item = &'static str> {
         self.inputs.iter().map(|input| input.name)
     }
 
     /// Assigns an error to the field that its message names.
-    pub(super) fn problems(&self, message: &str) -> FieldErrors {
-        let own = self.names().map(|name| (name, name));
+    pub(super) fn field_errors(&self, message: &str) -> FieldErrors {
+        let own = self.field_names().map(|name| (name, name));
         let common = [("client_name", "name"), ("client_id", "name")];
-        FieldErrors::of_error(message, &Vec::from_iter(own.chain(common)))
+        FieldErrors::from_error(message, &Vec::from_iter(own.chain(common)))
     }
 
     /// The fields as HTML.
@@ -200,7 +207,7 @@ impl Control {
     /// Submitted text in the form that [`display_value`] produces.
     fn normalized(self, typed: &str) -> String {
         match self {
-            Control::Lines => names(typed).join("\n"),
+            Control::Lines => split_group_names(typed).join("\n"),
             Control::Checkbox => display_value(&json!(!typed.is_empty())),
             Control::Text | Control::Number | Control::Json => typed.trim().to_owned(),
         }
@@ -208,14 +215,16 @@ impl Control {
 }
 
 impl Input {
-    fn parsed(&self) -> Result<Value, String> {
+    fn parse_value(&self) -> Result<Value, String> {
         let text = self.value.as_str();
         match self.control {
             _ if text.is_empty() => Ok(Value::Null),
             Control::Checkbox => Ok(json!(true)),
             Control::Lines if text == EMPTY_LIST => Ok(json!([])),
-            Control::Lines if self.name == "origins" => text.split_whitespace().map(protocols::address).collect(),
-            Control::Lines => Ok(json!(names(text))),
+            Control::Lines if self.name == "origins" => {
+                text.split_whitespace().map(protocols::normalize_address).collect()
+            }
+            Control::Lines => Ok(json!(split_group_names(text))),
             Control::Text => Ok(json!(text)),
             // The core rejects any other text, and names the expected type.
             Control::Number | Control::Json => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
@@ -235,7 +244,7 @@ fn display_value(value: &Value) -> String {
 }
 
 /// The label and the help text of a field. A field without its own texts gets the API's name and description.
-fn wording<'a>(
+fn label_and_help<'a>(
     texts: &'a Texts,
     protocol: AppProtocol,
     field: &str,

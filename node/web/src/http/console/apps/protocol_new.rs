@@ -8,25 +8,25 @@ use serde_json::{Map, Value};
 use symbolon_core::state::AppProtocol;
 
 use super::new::{
-    FieldErrors, NewAppForm, check_ids_unused, connected_page, create, form_response, make_groups, rule,
+    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create, form_response, make_groups,
 };
 use super::protocol_form::ProtocolForm;
 use super::settings::common_values;
 use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::console::parameter;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::query_param;
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
-use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::see_other;
 use crate::i18n::{SafeHtml, Texts};
-use crate::recipes::connect::slug;
+use crate::recipes::connect::slugify;
 use crate::recipes::protocols::{AppRequest, NewApp, ProtocolRecipe, all_recipes, find_recipe, saml_recipes};
 
 const PATH: &str = "/ui/apps/new/protocol";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PATH, get(show, Need::VIEW).post(submit, Need::CHANGE))
+    Routes::new().route(PATH, get(show, Requirement::VIEW).post(submit, Requirement::CHANGE))
 }
 
 /// A protocol, and optionally one of its recipes.
@@ -51,8 +51,8 @@ impl ProtocolChoice {
     }
 
     fn parse(query: &str) -> Option<ProtocolChoice> {
-        let protocol = AppProtocol::parse(&parameter(query, "kind")?).filter(|one| *one != AppProtocol::OpenId)?;
-        let recipe = match parameter(query, "app") {
+        let protocol = AppProtocol::parse(&query_param(query, "kind")?).filter(|one| *one != AppProtocol::OpenId)?;
+        let recipe = match query_param(query, "app") {
             Some(name) => Some(find_recipe(Some(protocol), &name)?.1),
             None => None,
         };
@@ -88,7 +88,7 @@ impl ProtocolChoice {
     }
 
     pub(super) fn about(&self, text: &Texts) -> String {
-        text.say(self.recipe.as_ref().map_or("", |recipe| recipe.about)).into_owned()
+        text.localize_text(self.recipe.as_ref().map_or("", |recipe| recipe.about)).into_owned()
     }
 
     pub(super) fn icon(&self) -> AppIcon {
@@ -124,15 +124,15 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         return sign_in;
     }
     // Restore the input from before the administrator signed in again. Its errors appear when it is submitted.
-    let form = parameter(&query, SAVED_FORM_PARAM)
+    let form = query_param(&query, SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok())
         .unwrap_or_default();
     let mut fields = choice.form(&console.app.text);
-    fields.submit(&form, None).ok();
-    page(&console, &choice, &fields, NewAppForm { form: &form, problems: FieldErrors::default() })
+    fields.apply_submission(&form, None).ok();
+    render_page(&console, &choice, &fields, NewAppForm { form: &form, problems: FieldErrors::default() })
 }
 
-fn page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
+fn render_page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
     let is_wrong = !typed.problems.is_empty();
     form_response(&ProtocolPage { frame: console.frame(MenuItem::Apps, ""), choice, fields, typed }, is_wrong)
 }
@@ -144,44 +144,45 @@ async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -
     let (form, file) = read::upload(request).await?;
     let mut fields = choice.form(&console.app.text);
     // Metadata is too long for a URL, so it is not kept across a sign-in.
-    let kept = fields.names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
+    let kept = fields.field_names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
     let kept = serde_urlencoded::to_string(Vec::from_iter(kept)).unwrap_or_default();
     if let Err(sign_in) = require_recent_with(&console, &choice.path(), kept.as_bytes()) {
         return Ok(sign_in);
     }
-    Ok(match add(&console, &choice, &mut fields, (&form, file.as_ref())).await {
+    Ok(match add_app(&console, &choice, &mut fields, (&form, file.as_ref())).await {
         Ok(connected) => connected,
         Err(problems) => {
             let problems = problems.translated(&console.app.text);
-            page(&console, &choice, &fields, NewAppForm { form: &form, problems })
+            render_page(&console, &choice, &fields, NewAppForm { form: &form, problems })
         }
     })
 }
 
-async fn add(
+async fn add_app(
     console: &Console,
     choice: &ProtocolChoice,
     fields: &mut ProtocolForm,
     (form, file): (&FormFields, Option<&Bytes>),
 ) -> Result<Response, FieldErrors> {
-    let typed = fields.submit(form, file)?;
+    let typed = fields.apply_submission(form, file)?;
     let title = form.get("name").unwrap_or(choice.title()).trim();
     let id = match &choice.recipe {
         Some(recipe) if recipe.title == title => recipe.name.to_owned(),
-        Some(_) | None => slug(title),
+        Some(_) | None => slugify(title),
     };
     if id.is_empty() {
-        return Err(FieldErrors::one("name", console.app.text.new_app.no_name().plain()));
+        return Err(FieldErrors::single("name", console.app.text.new_app.no_name().plain()));
     }
     if choice.protocol == AppProtocol::ForwardAuth && !typed.contains_key("origins") {
-        return Err(FieldErrors::one("origins", console.app.text.new_app.needed().plain()));
+        return Err(FieldErrors::single("origins", console.app.text.new_app.needed().plain()));
     }
-    let profile = profile(choice, (&id, title), typed.into_iter().chain(rule(console, form)).collect());
-    let profile = profile.map_err(|message| fields.problems(&message))?;
+    let profile =
+        build_profile(choice, (&id, title), typed.into_iter().chain(access_rule_fields(console, form)).collect());
+    let profile = profile.map_err(|message| fields.field_errors(&message))?;
     check_ids_unused(console, std::slice::from_ref(&id))?;
-    let wait = Wait::from_form(form.get("wait"));
+    let wait = WaitParams::from_form(form.get("wait"));
     let (secret, receipt) =
-        create(console, &id, profile, &wait).await.map_err(|message| fields.problems(&message))?;
+        create(console, &id, profile, &wait).await.map_err(|message| fields.field_errors(&message))?;
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
@@ -189,7 +190,7 @@ async fn add(
 }
 
 /// The profile for these fields. The origins are passed as addresses, as they are on the command line.
-fn profile(
+fn build_profile(
     choice: &ProtocolChoice,
     (id, title): (&str, &str),
     mut fields: Map<String, Value>,

@@ -3,11 +3,11 @@
 use symbolon_core::state::View;
 
 use super::Console;
-use super::settings::{Occasion, SettingsSource, SetupMethod};
+use super::settings::{DisplayReason, SettingsSource, SetupMethod};
 use crate::http::apps::connection;
 use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::FilledSetting;
-use crate::recipes::protocols::{self, Connection, Format, ProtocolSetup};
+use crate::recipes::protocols::{self, ConnectedApp, ProtocolSetup, SettingsFormat};
 
 /// A link to the settings in one format.
 pub(super) struct FormatLink {
@@ -28,42 +28,44 @@ pub(super) struct ProtocolSettings {
 
 impl ProtocolSettings {
     /// `None` for an OpenID Connect app. An unknown format selects the default.
-    pub(super) fn of(console: &Console, view: &View, source: &SettingsSource<'_>, format: &str) -> Option<Self> {
+    pub(super) fn for_app(console: &Console, view: &View, source: &SettingsSource<'_>, format: &str) -> Option<Self> {
         let (SettingsSource { id, client, values, occasion, .. }, text) = (source, &*console.app.text);
-        let setup = protocols::setup(client.protocol())?;
+        let setup = protocols::setup_for(client.protocol())?;
         let cluster = connection(&console.app, view, id, client);
         let value = |name: &str| values.get(name).map(String::as_str);
-        let connection = Connection::new((id, client), &cluster, value("secret"));
+        let connection = ConnectedApp::new((id, client), &cluster, value("secret"));
         let chosen = protocols::format_named(setup, format).unwrap_or_else(|_| connection.default_format(setup));
-        let shows_secret = *occasion != Occasion::Again && value("secret").is_some();
-        let mut formats: Vec<&Format> =
+        let shows_secret = *occasion != DisplayReason::Again && value("secret").is_some();
+        let mut formats: Vec<&SettingsFormat> =
             setup.formats().iter().filter(|one| shows_secret || one.name == chosen).collect();
         formats.sort_by_key(|one| one.name != chosen);
-        let methods = formats.into_iter().enumerate().map(|(at, one)| method(text, setup, &connection, at, one));
-        let link = |one: &Format| FormatLink {
+        let methods =
+            formats.into_iter().enumerate().map(|(at, one)| setup_method(text, setup, &connection, at, one));
+        let link = |one: &SettingsFormat| FormatLink {
             name: one.name,
-            title: text.say(one.title).into_owned(),
+            title: text.localize_text(one.title).into_owned(),
             is_current: one.name == chosen,
         };
         let has_links = !shows_secret && setup.formats().len() > 1;
         let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
-        let prerequisite = setup.prerequisite(&connection).map(|sentence| SafeHtml::with_code(&text.say(sentence)));
+        let prerequisite =
+            setup.prerequisite(&connection).map(|sentence| SafeHtml::with_code(&text.localize_text(sentence)));
         Some(ProtocolSettings { methods: methods.collect(), links, prerequisite })
     }
 }
 
-fn method(
+fn setup_method(
     text: &Texts,
     setup: &dyn ProtocolSetup,
-    connection: &Connection<'_>,
+    connection: &ConnectedApp<'_>,
     number: usize,
-    format: &Format,
+    format: &SettingsFormat,
 ) -> SetupMethod {
     let translate = |filled: &mut FilledSetting| {
         let labels = filled.fields.iter_mut().map(|(label, _)| label);
-        labels.chain([&mut filled.place]).for_each(|label| *label = text.say(label).into_owned());
+        labels.chain([&mut filled.place]).for_each(|label| *label = text.localize_text(label).into_owned());
     };
-    let words = |sentence: &str| SafeHtml::with_code(&text.say(sentence));
+    let words = |sentence: &str| SafeHtml::with_code(&text.localize_text(sentence));
     let (mut settings, problem) = match setup.settings(connection, format.name) {
         Ok(settings) => (settings, None),
         Err(problem) => (Vec::new(), Some(words(&problem))),
@@ -72,7 +74,7 @@ fn method(
     let mut notes = setup.notes(connection, format.name);
     notes.retain(|note| Some(note.as_str()) != setup.prerequisite(connection));
     SetupMethod {
-        title: Some(text.say(format.title).into_owned()),
+        title: Some(text.localize_text(format.title).into_owned()),
         problem,
         notes: notes.iter().map(|note| words(note)).collect(),
         ..SetupMethod::new(number, format.name, settings)

@@ -9,18 +9,21 @@ use hyper::StatusCode;
 use symbolon_core::admin::{EditTarget, NewClientCredentials, RotateSecret};
 use symbolon_core::state::{Client, View};
 
-use super::launch_url::segment;
-use super::settings::{Occasion, SettingsSource, app_not_found, saved_query, show, values_of};
+use super::launch_url::path_segment;
+use super::settings::{DisplayReason, SettingsSource, app_not_found, saved_query, setting_values, show};
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::problem::{message_page, unavailable_page};
 use crate::http::pages::response::{reject_form, render};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/secret", get(confirm, Need::VIEW).post(replace, Need::CHANGE.fresh()))
+    Routes::new().route(
+        "/ui/apps/{id}/secret",
+        get(confirm, Requirement::VIEW).post(rotate_secret, Requirement::CHANGE.with_fresh_sign_in()),
+    )
 }
 
 #[derive(Template)]
@@ -33,15 +36,15 @@ struct SecretPage<'a> {
     problem: String,
 }
 
-fn page<'a>(console: &Console, id: &str, client: &'a Client, problem: String) -> SecretPage<'a> {
-    let (frame, basis) = (console.frame(MenuItem::Apps, ""), Snapshot::of_app(client).basis());
-    SecretPage { frame, app: segment(id).into_owned(), name: &client.name, basis, problem }
+fn build_page<'a>(console: &Console, id: &str, client: &'a Client, problem: String) -> SecretPage<'a> {
+    let (frame, basis) = (console.frame(MenuItem::Apps, ""), Snapshot::for_app(client).baseline());
+    SecretPage { frame, app: path_segment(id).into_owned(), name: &client.name, basis, problem }
 }
 
 async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
     let view = console.view();
     match view.get::<Client>(&id) {
-        Some(client) if client.auth_method.has_secret() => render(&page(&console, &id, client, String::new())),
+        Some(client) if client.auth_method.has_secret() => render(&build_page(&console, &id, client, String::new())),
         Some(client) => no_secret_page(&console, (&id, client), StatusCode::OK),
         None => app_not_found(&console),
     }
@@ -50,7 +53,7 @@ async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
 /// The page for an app without a secret, which says why it has none.
 fn no_secret_page(console: &Console, (id, client): (&str, &Client), status: StatusCode) -> Response {
     let (site, text) = (console.app.site(), &console.app.text.app_secret);
-    let app = site.at(&format!("/ui/apps/{}", segment(id)));
+    let app = site.at(&format!("/ui/apps/{}", path_segment(id)));
     let why = match client.auth_method.name() {
         _ if !client.protocol().has_secret() => text.none_protocol(app),
         "none" => text.none_public(app),
@@ -60,36 +63,36 @@ fn no_secret_page(console: &Console, (id, client): (&str, &Client), status: Stat
     message_page(site, status, (text.none(&client.name), why))
 }
 
-async fn replace(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+async fn rotate_secret(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let snapshot = |view: &View| view.get(&id).map(Snapshot::of_app);
+    let snapshot = |view: &View| view.get(&id).map(Snapshot::for_app);
     let save = |edit| save(&console, &id, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
 
-async fn save(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let client = edit.view.get::<Client>(id);
     if let Some(client) = client.filter(|client| !client.auth_method.has_secret()) {
         return no_secret_page(console, (id, client), StatusCode::BAD_REQUEST);
     }
-    let made = console.save(&edit, RotateSecret { id: id.to_owned() }).await;
-    let (NewClientCredentials { secret, .. }, receipt) = match made {
-        Ok(made) => made,
+    let rotated = console.save(&edit, RotateSecret { id: id.to_owned() }).await;
+    let (NewClientCredentials { secret, .. }, receipt) = match rotated {
+        Ok(rotated) => rotated,
         Err(error) if error.status == 404 => return app_not_found(console),
         Err(error) if edit.basis.has_conflicts() => {
             return client.map_or_else(
                 || app_not_found(console),
-                |client| reject_form(&page(console, id, client, error.message)),
+                |client| reject_form(&build_page(console, id, client, error.message)),
             );
         }
         Err(error) => return unavailable_page(&console.app, &error.message),
     };
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let mut values = values_of(&console.app, id, client);
+    let mut values = setting_values(&console.app, id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
     let shown =
-        SettingsSource { id, client, values, occasion: Occasion::NewSecret, notes, has_inherited_rule: false };
+        SettingsSource { id, client, values, occasion: DisplayReason::NewSecret, notes, has_inherited_rule: false };
     show(console, &view, shown, &saved_query(&view, &receipt))
 }

@@ -1,4 +1,4 @@
-//! The settings that go into an app, filled in as `symbolon app settings` prints them.
+//! The page that shows how to configure an app, with the same values that `symbolon app settings` prints.
 
 use askama::Template;
 use axum::extract::RawQuery;
@@ -11,7 +11,7 @@ use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use symbolon_core::time::Wall;
 
 use super::group_apps::closed_roles;
-use super::launch_url::{is_loopback, segment, start_url};
+use super::launch_url::{is_loopback, path_segment, start_url};
 use super::protocol_settings::{FormatLink, ProtocolSettings};
 use super::verification::Verification;
 use super::{Console, Frame, MenuItem, access};
@@ -19,24 +19,26 @@ use crate::http::App;
 use crate::http::apps::private_ca;
 use crate::http::console::audit_format::url_safe;
 use crate::http::console::replication_status::confirmation_query;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::console::users::why;
-use crate::http::console::{address, parameter};
+use crate::http::console::{address, query_param};
 use crate::http::middleware::read::PathParams;
 use crate::http::ops::ca_certificate;
 use crate::http::pages::problem::message_page;
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
-use crate::recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random};
-use crate::recipes::{EMAIL_VERIFIED, FilledSetting, Recipe, RenderContext, Role, Values, known, lacks_claim};
+use crate::recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random_key};
+use crate::recipes::{
+    EMAIL_VERIFIED, FilledSetting, Recipe, RecipeValues, RenderContext, Role, built_in_recipe, lacks_claim,
+};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/settings", get(show_again, Need::VIEW))
+    Routes::new().route("/ui/apps/{id}/settings", get(show_again, Requirement::VIEW))
 }
 
 /// The reason why the settings are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Occasion {
+pub(super) enum DisplayReason {
     /// The app was registered just now.
     Connected,
     /// The app's secret has just been rotated.
@@ -51,7 +53,7 @@ struct SettingsPage<'a> {
     frame: Frame,
     app: &'a str,
     name: &'a str,
-    occasion: Occasion,
+    occasion: DisplayReason,
     protocol: AppProtocol,
     formats: Vec<FormatLink>,
     /// How the app's recipe was verified, if it has one.
@@ -96,7 +98,7 @@ pub(super) struct SettingRow {
 
 impl SettingsPage<'_> {
     /// The words that introduce an alternative way to configure the app.
-    fn or_as(&self, way: &SetupMethod) -> SafeHtml<'_> {
+    fn alternative_label(&self, way: &SetupMethod) -> SafeHtml<'_> {
         let text = &self.frame.text.app_settings;
         if let Some(title) = &way.title {
             return text.or_as_format(title);
@@ -126,8 +128,8 @@ pub(super) struct SettingsSource<'a> {
     pub(super) id: &'a str,
     pub(super) client: &'a Client,
     /// The values to fill in, including the app's ids and secrets.
-    pub(super) values: Values,
-    pub(super) occasion: Occasion,
+    pub(super) values: RecipeValues,
+    pub(super) occasion: DisplayReason,
     /// Additional notes to show with the settings.
     pub(super) notes: Vec<SafeHtml<'a>>,
     /// Whether the form named no groups, and the access rule of a deleted app with this client ID applies.
@@ -135,23 +137,23 @@ pub(super) struct SettingsSource<'a> {
 }
 
 /// The app's addresses, as they were entered when it was connected.
-pub(super) fn addresses(client: &Client) -> Vec<String> {
+pub(super) fn app_urls(client: &Client) -> Vec<String> {
     let typed = client.recipe.as_ref().and_then(|chosen| chosen.get("address"));
     typed.into_iter().flat_map(|all| all.split_whitespace()).map(str::to_owned).collect()
 }
 
 /// The values that are filled into the settings of every app.
-pub(super) fn common_values(app: &App, addresses: &[String]) -> Values {
+pub(super) fn common_values(app: &App, addresses: &[String]) -> RecipeValues {
     let place = Some(app.branding().name.clone()).filter(|name| !name.is_empty());
-    values::common(&oauth::discovery(&app.handle.view().config), place, addresses)
+    values::base_values(&oauth::discovery(&app.handle.view().config), place, addresses)
 }
 
 /// The values for the settings of a registered app, with placeholders for secrets that were already shown.
-pub(super) fn values_of(app: &App, id: &str, client: &Client) -> Values {
-    let mut values = common_values(app, &addresses(client));
+pub(super) fn setting_values(app: &App, id: &str, client: &Client) -> RecipeValues {
+    let mut values = common_values(app, &app_urls(client));
     let realm = client.keycloak_realm.as_ref().and_then(|realm| oauth::realm_discovery(&app.handle.view(), realm));
     if let Some(metadata) = realm {
-        values.extend(values::common(&metadata, values.get("place").cloned(), &[]));
+        values.extend(values::base_values(&metadata, values.get("place").cloned(), &[]));
     }
     values.extend([("id".to_owned(), id.to_owned())]);
     if client.auth_method.has_secret() {
@@ -167,18 +169,18 @@ pub(super) fn values_of(app: &App, id: &str, client: &Client) -> Values {
 }
 
 pub(super) fn recipe_of(client: &Client) -> Option<&'static Recipe> {
-    known(client.recipe.as_ref()?.get("recipe")?)
+    built_in_recipe(client.recipe.as_ref()?.get("recipe")?)
 }
 
 async fn show_again(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
-    let values = values_of(&console.app, &id, client);
+    let values = setting_values(&console.app, &id, client);
     let shown = SettingsSource {
         id: &id,
         client,
         values,
-        occasion: Occasion::Again,
+        occasion: DisplayReason::Again,
         notes: Vec::new(),
         has_inherited_rule: false,
     };
@@ -200,7 +202,7 @@ pub(super) fn saved_query(view: &View, receipt: &Receipt) -> String {
 /// The ways to configure an OAuth client.
 fn oauth_methods(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
     let SettingsSource { client, values, occasion, .. } = source;
-    let draw = (*occasion == Occasion::Connected).then_some(random as fn() -> String);
+    let draw = (*occasion == DisplayReason::Connected).then_some(random_key as fn() -> String);
     let filling =
         RenderContext { values: values.clone(), way: None, draw, has_private_ca: values.contains_key("ca") };
     let ways = recipe_of(client).and_then(|recipe| setup_methods(&recipe.localized(text), &filling).ok());
@@ -211,13 +213,13 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
     let app = &console.app;
     shown.values.extend(private_ca(app, shown.client.protocol()).map(|text| ("ca".to_owned(), text)));
     let (mut ways, formats, prerequisite) =
-        match ProtocolSettings::of(console, view, &shown, &parameter(query, "as").unwrap_or_default()) {
+        match ProtocolSettings::for_app(console, view, &shown, &query_param(query, "as").unwrap_or_default()) {
             Some(ProtocolSettings { methods, links, prerequisite }) => (methods, links, prerequisite),
             None => (oauth_methods(&app.text, &shown), Vec::new(), None),
         };
     let SettingsSource { id, client, values, occasion, mut notes, has_inherited_rule } = shown;
     notes.extend(std::mem::take(&mut ways[0].notes));
-    notes.extend(notes_of(&app.text, (id, client), &values, &view.config.issuer));
+    notes.extend(setup_notes(&app.text, (id, client), &values, &view.config.issuer));
     notes.extend(missing_claim_warnings(console, client));
     notes
         .extend(closed_roles(view, id, client).map(|(roles, groups)| app.text.app_access.closed_role(roles, groups)));
@@ -227,10 +229,10 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
     let reader = &console.session.user;
     let mut not_for_reader =
         view.may_use(reader, id).is_err_and(|denial| denial != DenialReason::NoSecondFactor).then(|| {
-            let why = format!("{}?app={}", why::page_of(reader), url_safe(id));
+            let why = format!("{}?app={}", why::explanation_path(reader), url_safe(id));
             app.text.app_settings.not_you(&client.name, app.site().at(&why))
         });
-    if occasion != Occasion::Again {
+    if occasion != DisplayReason::Again {
         // The secret is gone once the reader leaves this page.
         notes
             .iter_mut()
@@ -240,17 +242,17 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
     }
     let usual: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
     let beside = omitted_secrets(&values, &usual);
-    let app_page = format!("/ui/apps/{}", segment(id));
+    let app_page = format!("/ui/apps/{}", path_segment(id));
     let has_secret = client.auth_method.has_secret();
     let secret_page = has_secret.then(|| console.app.site().at(&format!("{app_page}/secret")));
     let page = SettingsPage {
         frame: console.frame(MenuItem::Apps, query),
-        app: &segment(id),
+        app: &path_segment(id),
         name: &client.name,
         occasion,
         protocol: client.protocol(),
         formats,
-        verification: recipe_of(client).map(|recipe| Verification::of(&app.text, recipe)),
+        verification: recipe_of(client).map(|recipe| Verification::for_recipe(&app.text, recipe)),
         secret_page,
         beside,
         ways,
@@ -258,7 +260,7 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
         obstacle,
         not_for_reader,
         notes,
-        access: access::AccessSummary::of(view, id).in_words(&app.text),
+        access: access::AccessSummary::of(view, id).describe_access(&app.text),
         has_inherited_rule,
         start: start_url(id, client, &view.issuer_for(client)),
         since: app.now(),
@@ -267,7 +269,12 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
 }
 
 /// Additional notes for the administrator who connects the app.
-fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values, issuer: &str) -> Vec<SafeHtml<'a>> {
+fn setup_notes<'a>(
+    text: &'a Texts,
+    (id, client): (&str, &Client),
+    values: &RecipeValues,
+    issuer: &str,
+) -> Vec<SafeHtml<'a>> {
     let recipe = recipe_of(client).map(|recipe| recipe.localized(text));
     let (text, mut notes) = (&text.app_settings, Vec::new());
     if let Some(recipe) = recipe {
@@ -299,19 +306,19 @@ pub(super) fn missing_claim_warnings(console: &Console, client: &Client) -> Vec<
 }
 
 /// The settings of an app without a recipe.
-fn as_registered(text: &Texts, values: &Values, client: &Client) -> FilledSetting {
+fn as_registered(text: &Texts, values: &RecipeValues, client: &Client) -> FilledSetting {
     let profile: Value = json!(client);
     let mut filled = generic_settings(values, &profile);
     let labels = filled.fields.iter_mut().map(|(label, _)| label);
-    labels.chain([&mut filled.place]).for_each(|label| *label = text.say(label).into_owned());
+    labels.chain([&mut filled.place]).for_each(|label| *label = text.localize_text(label).into_owned());
     filled
 }
 
 /// All ways to configure the app. The one that the command prints comes first.
 fn setup_methods(recipe: &Recipe, filling: &RenderContext) -> Result<Vec<SetupMethod>, String> {
-    let usual = recipe.usual_way().unwrap_or_default();
+    let usual = recipe.default_method().unwrap_or_default();
     let mut ways = vec![SetupMethod::new(0, usual, recipe.settings(filling)?)];
-    for name in recipe.ways().into_iter().filter(|name| *name != usual) {
+    for name in recipe.config_methods().into_iter().filter(|name| *name != usual) {
         let filling = RenderContext { way: Some(name.to_owned()), ..filling.clone() };
         ways.push(SetupMethod::new(ways.len(), name, recipe.settings(&filling)?));
     }

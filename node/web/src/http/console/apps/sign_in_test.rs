@@ -15,16 +15,16 @@ use symbolon_core::time::Wall;
 
 use super::detail;
 use super::diagnosis::{Diagnosis, FailureCause};
-use super::launch_url::{segment, start_url};
+use super::launch_url::{path_segment, start_url};
 use super::settings::{app_not_found, missing_claim_warnings};
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::admin::cluster_audit::{self, AuditRequest};
 use crate::http::console::audit_format::{Refusal, describe_denial};
-use crate::http::console::parameter;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::query_param;
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::console::users::why;
-use crate::http::edit_form::{self, Edit};
+use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{render, see_other};
 use crate::i18n::SafeHtml;
@@ -37,7 +37,7 @@ const HOUR_MS: u64 = 3_600_000;
 const SIGN_IN_ACTIONS: [&str; 4] = [Authorize::NAME, PushRequest::NAME, AuthorizeDevice::NAME, IssueToken::NAME];
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/trial", get(show, Need::VIEW).post(apply_fix, Need::CHANGE))
+    Routes::new().route("/ui/apps/{id}/trial", get(show, Requirement::VIEW).post(apply_fix, Requirement::CHANGE))
 }
 
 #[derive(Template)]
@@ -82,11 +82,11 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     if client.protocol() != AppProtocol::OpenId {
-        return see_other(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))));
+        return see_other(&console.app.site().at(&format!("/ui/apps/{}", path_segment(&id))));
     }
-    let asked = parameter(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
-    let since = asked.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
-    let mut lines = lines(&console, Some(&id), since).await;
+    let requested = query_param(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
+    let since = requested.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
+    let mut lines = sign_in_entries(&console, Some(&id), since).await;
     // The search matches substrings, and one app's id may be part of another's.
     lines.retain(|line| line["subject"] == id);
     let (sign_outs, lines): (Vec<Value>, Vec<Value>) = lines.into_iter().partition(is_sign_out);
@@ -96,7 +96,7 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let refused = refused.filter(|line| worked.is_none_or(|worked| entry_time(line) > worked));
     let frame = console.frame(MenuItem::Apps, &query);
     let failed = match refused {
-        Some(line) => explain(&console, (&id, client), line, &frame).await,
+        Some(line) => explain_failure(&console, (&id, client), line, &frame).await,
         None if worked.is_some() => None,
         None => unknown_client(&console, (&id, client), since, &frame).await,
     };
@@ -105,11 +105,11 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
         None => None,
     };
     let sign_out = match sign_outs.iter().find(|line| line["refused"].is_string()) {
-        Some(line) => explain(&console, (&id, client), line, &frame).await,
+        Some(line) => explain_failure(&console, (&id, client), line, &frame).await,
         None => None,
     };
     render(&SignInTestPage {
-        app: &segment(&id),
+        app: &path_segment(&id),
         name: &client.name,
         issuer: &view.issuer_for(client),
         start: start_url(&id, client, &view.issuer_for(client)),
@@ -125,7 +125,7 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
 }
 
 /// A refusal in plain words. `None` if it would not be refused any more.
-async fn explain<'a>(
+async fn explain_failure<'a>(
     console: &'a Console,
     app: (&str, &Client),
     line: &Value,
@@ -142,7 +142,7 @@ async fn explain<'a>(
         });
     }
     let cause = FailureCause::of(line);
-    let exact = Some(Refusal::of(&console.app.text, line));
+    let exact = Some(Refusal::from_entry(&console.app.text, line));
     (!cause.is_fixed(app.1)).then(|| FailedAttempt { at, trouble: cause.explain(console, app), exact, is_own: true })
 }
 
@@ -159,19 +159,19 @@ async fn unknown_client<'a>(
     since: Wall,
     frame: &Frame,
 ) -> Option<FailedAttempt<'a>> {
-    let (view, lines) = (console.view(), lines(console, None, since).await);
+    let (view, lines) = (console.view(), sign_in_entries(console, None, since).await);
     let line = lines.iter().find(|line| {
         let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
         line["refused"].is_string() && !is_known && !is_sign_out(line)
     })?;
     let named = line["subject"].as_str().unwrap_or_default();
     let trouble = Diagnosis::unknown_id(console, app, named);
-    let exact = Some(Refusal::of(&console.app.text, line));
+    let exact = Some(Refusal::from_entry(&console.app.text, line));
     Some(FailedAttempt { at: frame.time(entry_time(line)), trouble, exact, is_own: false })
 }
 
 /// The audit lines of all nodes about sign-ins and sign-outs at this app, or at all apps, the latest first.
-async fn lines(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
+async fn sign_in_entries(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
     let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
     let wanted =
         AuditRequest { since_ms, subject: id.map(str::to_owned), limit: MAX_ENTRIES, ..AuditRequest::default() };
@@ -197,10 +197,10 @@ async fn apply_fix(console: Console, PathParams(id): PathParams, request: Reques
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), |_| None, save).await)
 }
 
-async fn save_fix(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+async fn save_fix(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let segment = segment(id);
+    let segment = path_segment(id);
     let page = format!("/ui/apps/{segment}/trial");
     let with = |known: &[String], address: &str| {
         json!(known.iter().map(String::as_str).filter(|known| *known != address).chain([address]).collect::<Vec<_>>())
@@ -214,7 +214,7 @@ async fn save_fix(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
         (None, None, _) => return see_other(&console.app.site().at(&page)),
     };
     match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-        Ok((_, receipt)) => console.done(&page, "allowed", &receipt),
+        Ok((_, receipt)) => console.redirect_done(&page, "allowed", &receipt),
         Err(error) => detail::error_page(console, view, (id, client), &segment, &error.message),
     }
 }

@@ -3,13 +3,13 @@
 use symbolon_core::admin::SignInObstacle;
 use symbolon_core::state::{Client, DenialReason, View};
 
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::user_facing_apps;
 
-/// A person's page names at most this many apps, and counts the others.
+/// A user's page lists at most this many apps, and counts the others.
 const MAX_LISTED: usize = 50;
 
-/// The first apps that a person may use, sorted by name.
+/// The first apps that a user may access, sorted by name.
 pub(in crate::http::console) struct UsableApps<'a> {
     pub(in crate::http::console) shown: Vec<UsableApp<'a>>,
     /// The number of usable apps beyond those listed.
@@ -24,7 +24,7 @@ pub(in crate::http::console) struct UsableApp<'a> {
 }
 
 impl<'a> UsableApps<'a> {
-    pub(in crate::http::console) fn of(view: &'a View, user: &str) -> UsableApps<'a> {
+    pub(in crate::http::console) fn for_user(view: &'a View, user: &str) -> UsableApps<'a> {
         let may_use = view.may_use_each(user);
         let usable = user_facing_apps(view).filter_map(|(id, client)| {
             let verdict = may_use(id);
@@ -45,11 +45,11 @@ impl<'a> UsableApps<'a> {
 
 impl UsableApp<'_> {
     pub(in crate::http::console) fn page(&self) -> String {
-        format!("/ui/apps/{}", segment(self.id))
+        format!("/ui/apps/{}", path_segment(self.id))
     }
 }
 
-/// The ids and names of the apps whose rules or protocols keep a person out.
+/// The IDs and names of the apps whose rules or protocols deny a user access.
 pub(in crate::http::console) fn inaccessible_apps<'a>(
     view: &'a View,
     user: &'a str,

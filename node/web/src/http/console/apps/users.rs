@@ -8,13 +8,13 @@ use symbolon_core::state::{AppIndex, Client, View};
 use symbolon_core::time::Wall;
 
 use super::delete::additional_clients;
-use super::launch_url::segment;
+use super::launch_url::path_segment;
 use super::settings::app_not_found;
 use super::{Console, Frame};
 use crate::http::App;
 use crate::http::console::audit_format::url_safe;
 use crate::http::console::cached_index::{CachedIndex, Index};
-use crate::http::console::users::{display_name, page_of};
+use crate::http::console::users::{display_name, user_page_path};
 use crate::http::middleware::read::{self, PathParams};
 use crate::i18n::SafeHtml;
 
@@ -27,11 +27,11 @@ pub(in crate::http) type AppUsageIndex = CachedIndex<AppIndex>;
 impl Index for AppIndex {
     const NEEDS_REBUILDS: bool = true;
 
-    fn of(view: &View, now: Wall) -> AppIndex {
-        AppIndex::of(view, now)
+    fn build(view: &View, now: Wall) -> AppIndex {
+        AppIndex::from_view(view, now)
     }
 
-    fn keep_up(&mut self, view: &View, now: Wall) {
+    fn catch_up(&mut self, view: &View, now: Wall) {
         self.update(view, now);
     }
 
@@ -47,7 +47,7 @@ pub(super) struct AppUsers {
     /// The time of the latest sign-in at the app.
     pub(super) latest: Option<SafeHtml<'static>>,
     pub(super) is_first: bool,
-    /// The link to the next page of people.
+    /// The link to the next page of users.
     pub(super) next: Option<String>,
 }
 
@@ -70,22 +70,28 @@ impl AppUsers {
     ) -> Option<AppUsers> {
         let (now, further) = (console.app.now(), additional_clients(view, id, client));
         let clients: Vec<&str> = further.iter().map(String::as_str).chain([id]).collect();
-        let (mut found, count, latest) = console.app.uses.with(&console.app, view, |index| {
+        let (mut found, count, latest) = console.app.uses.with_index(&console.app, view, |index| {
             let found = index.users_of((view, now), &clients, after, PAGE_SIZE + 1);
-            (found, index.count(&clients), index.latest(&clients))
+            (found, index.count_users(&clients), index.latest_sign_in(&clients))
         })?;
         let has_more = found.len() > PAGE_SIZE;
         found.truncate(PAGE_SIZE);
         let next = found.last().filter(|_| has_more);
-        let next =
-            next.map(|last| frame.at(&format!("/ui/apps/{}/people?after={}#people", segment(id), url_safe(last))));
-        let person = |user: &str| {
+        let next = next
+            .map(|last| frame.at(&format!("/ui/apps/{}/people?after={}#people", path_segment(id), url_safe(last))));
+        let user_row = |user: &str| {
             let latest = clients.iter().filter_map(|client| Some(view.access_of(user, client, now)?.latest)).max()?;
-            let (name, page) = (display_name(view, user).to_owned(), page_of(user));
+            let (name, page) = (display_name(view, user).to_owned(), user_page_path(user));
             Some(AppUserRow { login_name: user.to_owned(), name, page, latest: frame.time(latest) })
         };
-        let people = found.iter().filter_map(|user| person(user)).collect();
-        Some(AppUsers { people, count, latest: latest.map(|at| frame.time(at)), is_first: after.is_empty(), next })
+        let rows = found.iter().filter_map(|user| user_row(user)).collect();
+        Some(AppUsers {
+            people: rows,
+            count,
+            latest: latest.map(|at| frame.time(at)),
+            is_first: after.is_empty(),
+            next,
+        })
     }
 }
 
@@ -104,5 +110,5 @@ pub(super) async fn revoke(
         let Some(user) = user else { break };
         last = console.revoke_access(user.to_owned(), client).await?;
     }
-    Ok(console.done(&format!("/ui/apps/{}", segment(&id)), "ended", &last))
+    Ok(console.redirect_done(&format!("/ui/apps/{}", path_segment(&id)), "ended", &last))
 }

@@ -24,7 +24,7 @@ pub(super) struct Verification {
 }
 
 impl Verification {
-    pub(super) fn of(texts: &Texts, recipe: &Recipe) -> Verification {
+    pub(super) fn for_recipe(texts: &Texts, recipe: &Recipe) -> Verification {
         let (text, test) = (&texts.recipe_test, last_test(recipe));
         let guide = recipe.guide.first().map_or("", String::as_str);
         let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
@@ -37,11 +37,11 @@ impl Verification {
 
 #[cfg(test)]
 mod tests {
-    use crate::recipes::all_known;
+    use crate::recipes::built_in_recipes;
 
     #[test]
     fn every_built_in_recipe_has_a_readable_test_or_a_guide_to_link_to() {
-        for (name, recipe) in all_known() {
+        for (name, recipe) in built_in_recipes() {
             match recipe.tried.as_str() {
                 "" => assert!(recipe.guide.first().is_some_and(|url| url.starts_with("https://")), "{name}"),
                 tried => assert!(super::last_test(recipe).is_some(), "{name}: {tried:?} is not `VERSION, DATE`"),

@@ -1,4 +1,4 @@
-//! Audit log entries about API tokens.
+//! Formats audit log entries about API tokens.
 
 use symbolon_core::state::ApiToken;
 
@@ -7,7 +7,7 @@ use crate::i18n::SafeHtml;
 
 impl AuditFormatter<'_> {
     /// The sentences for an action on an API token, and for its refusal.
-    pub(super) fn of_api_token(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_api_token(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let text = &self.text.api_token_events;
         let (collection, id) = event.subject.split_once('/').unwrap_or(("", event.subject));
         let stored = self.view.get::<ApiToken>(id).map(|token| token.name.as_str());
@@ -21,7 +21,7 @@ impl AuditFormatter<'_> {
                 [text.revoked(name), text.not_changed(name)]
             }
             ("transfer_api_token", _) => {
-                let owner = self.user(event, event.details["owner"].as_str().unwrap_or_default());
+                let owner = self.render_user(event, event.details["owner"].as_str().unwrap_or_default());
                 [text.transferred(name, owner), text.not_changed(name)]
             }
             ("changed", "api_tokens") => [text.saved(name), text.not_changed(name)],

@@ -1,11 +1,11 @@
-//! Audit log entries about app passwords.
+//! Formats audit log entries about app passwords.
 
 use super::{AuditEvent, AuditFormatter};
 use crate::i18n::SafeHtml;
 
 impl AuditFormatter<'_> {
     /// The sentences for an action on a user's app passwords, and for its refusal.
-    pub(super) fn of_app_password(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_app_password(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let text = &self.text.app_password_events;
         // An entry about a replicated change names the cell: the user, and then a password's ID or an app's.
         let (collection, cell) = match event.action {
@@ -13,8 +13,8 @@ impl AuditFormatter<'_> {
             _ => ("", event.subject),
         };
         let (user, rest) = cell.rsplit_once(" in ").filter(|_| !collection.is_empty()).unwrap_or((cell, ""));
-        let who = || self.user(event, user);
-        let app = |id: &str| self.entity(&format!("clients/{id}"));
+        let who = || self.render_user(event, user);
+        let app = |id: &str| self.render_entity(&format!("clients/{id}"));
         let named = event.details["name"].as_str().zip(event.details["app"].as_str());
         let done = match (event.action, collection, named) {
             ("create_app_password", _, Some((name, id))) => text.created_named(who(), name, app(id)),

@@ -1,4 +1,4 @@
-//! The wording of audit lines about apps: the action, and the settings that changed.
+//! Formats audit log entries about apps: the action, and the settings that changed.
 
 use serde_json::Value;
 use symbolon_core::state::Client;
@@ -8,16 +8,16 @@ use crate::http::console::apps::field_texts;
 use crate::i18n::SafeHtml;
 
 /// The prefixes, in audit lines, of the collections that control who may use an app.
-const RULES: &str = "app_rules/";
-const DENIALS: &str = "app_denials/";
+const RULES_PREFIX: &str = "app_rules/";
+const DENIALS_PREFIX: &str = "app_denials/";
 
 impl AuditFormatter<'_> {
-    pub(super) fn of_app(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_app(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let (done, not) = (&self.text.actions, &self.text.refusals);
-        let app = &match app_of(event) {
+        let app = &match event_app_id(event) {
             "" => self.text.trail.some_app(),
-            id if self.view.get::<Client>(id).is_none() => SafeHtml::escape(former_name(event).unwrap_or(id)),
-            id => self.entity(&format!("clients/{id}")),
+            id if self.view.get::<Client>(id).is_none() => SafeHtml::escape(previous_name(event).unwrap_or(id)),
+            id => self.render_entity(&format!("clients/{id}")),
         };
         Some(match event.action {
             "create_client" | "register" => [done.app_added(app), not.app_added(app)],
@@ -29,14 +29,15 @@ impl AuditFormatter<'_> {
                 [done.app_changed_in(app, self.text.logo.label()), not.app_changed(app)]
             }
             "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
-            "authorize" if event.actor.starts_with("user ") => {
-                [done.app_entered(self.user(event, ""), app), not.turned_away(self.user(event, ""), app)]
-            }
-            "forward_auth" => [done.app_entered(self.user(event, ""), app), not.app_opened(app)],
-            "ldap_bind" => [done.ldap_bind(self.user(event, ""), app), not.ldap_bind(app)],
+            "authorize" if event.actor.starts_with("user ") => [
+                done.app_entered(self.render_user(event, ""), app),
+                not.turned_away(self.render_user(event, ""), app),
+            ],
+            "forward_auth" => [done.app_entered(self.render_user(event, ""), app), not.app_opened(app)],
+            "ldap_bind" => [done.ldap_bind(self.render_user(event, ""), app), not.ldap_bind(app)],
             "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
             "token" | "userinfo" => match event.details["user"].as_str() {
-                Some(user) => [done.token_for(app, self.user(event, user)), not.token_issued(app)],
+                Some(user) => [done.token_for(app, self.render_user(event, user)), not.token_issued(app)],
                 None => [done.token_issued(app), not.token_issued(app)],
             },
             "introspect" => [done.token_judged(app), not.token_judged(app)],
@@ -59,7 +60,7 @@ impl AuditFormatter<'_> {
             (Some(Value::Array(groups)), _) if groups.is_empty() => sentences.push(done.out_of_use(app)),
             (Some(Value::Array(groups)), _) => {
                 let groups =
-                    groups.iter().filter_map(Value::as_str).map(|name| self.entity(&format!("groups/{name}")));
+                    groups.iter().filter_map(Value::as_str).map(|name| self.render_entity(&format!("groups/{name}")));
                 let groups = SafeHtml::join(groups, ", ");
                 sentences.push(if was_disabled { done.back_for(app, groups) } else { done.only_for(app, groups) });
             }
@@ -72,10 +73,10 @@ impl AuditFormatter<'_> {
             Some(_) => sentences.push(done.needs_second_step(app)),
         }
         if let Some(fields) = details["fields"].as_array() {
-            let fields = fields.iter().filter_map(Value::as_str).map(|field| self.field(field));
+            let fields = fields.iter().filter_map(Value::as_str).map(|field| self.app_field_label(field));
             sentences.push(done.app_changed_in(app, SafeHtml::join(fields, ", ")));
         }
-        let is_of_rule = [RULES, DENIALS].iter().any(|of| event.entry.starts_with(of));
+        let is_of_rule = [RULES_PREFIX, DENIALS_PREFIX].iter().any(|of| event.entry.starts_with(of));
         match sentences.is_empty() {
             true if is_of_rule => done.rule_changed(app).into_owned(),
             true => done.app_changed(app).into_owned(),
@@ -84,7 +85,7 @@ impl AuditFormatter<'_> {
     }
 
     /// The label that an app's page uses for a setting.
-    pub(super) fn field(&self, name: &str) -> SafeHtml<'static> {
+    pub(super) fn app_field_label(&self, name: &str) -> SafeHtml<'static> {
         let (page, new) = (&self.text.one_app, &self.text.new_app);
         let label = match name {
             "client_name" => new.name(),
@@ -105,7 +106,7 @@ impl AuditFormatter<'_> {
 }
 
 /// The name of a deleted app, if the entry has it.
-fn former_name<'a>(event: &AuditEvent<'a>) -> Option<&'a str> {
+fn previous_name<'a>(event: &AuditEvent<'a>) -> Option<&'a str> {
     match event.changes.as_array().into_iter().flatten().find(|change| change["field"] == "client_name") {
         Some(change) => change["new"].as_str().or(change["old"].as_str()),
         None => Some(event.subject)
@@ -114,9 +115,9 @@ fn former_name<'a>(event: &AuditEvent<'a>) -> Option<&'a str> {
 }
 
 /// The id of the app that a line is about; empty if it names none.
-fn app_of<'a>(event: &AuditEvent<'a>) -> &'a str {
-    let of_denial = || event.entry.strip_prefix(DENIALS)?.split_once(" in ").map(|(_, id)| id);
+fn event_app_id<'a>(event: &AuditEvent<'a>) -> &'a str {
+    let of_denial = || event.entry.strip_prefix(DENIALS_PREFIX)?.split_once(" in ").map(|(_, id)| id);
     let of_entry =
-        event.entry.strip_prefix("clients/").or_else(|| event.entry.strip_prefix(RULES)).or_else(of_denial);
+        event.entry.strip_prefix("clients/").or_else(|| event.entry.strip_prefix(RULES_PREFIX)).or_else(of_denial);
     of_entry.or_else(|| event.entry.strip_prefix("app_logos/")).unwrap_or(event.subject)
 }

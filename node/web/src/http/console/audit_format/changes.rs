@@ -20,7 +20,7 @@ const ALWAYS_STORED: [&str; 6] =
 impl AuditFormatter<'_> {
     /// An entry with its first changes. Those that concern the search term come first.
     pub(in crate::http::console) fn format_for_search(&self, line: &Value, term: &str) -> AuditRow {
-        let mut changes = changes_of(line);
+        let mut changes = entry_changes(line);
         if changes.len() > 1 && !term.is_empty() {
             let user = self.view.find_user(term);
             let key = user.as_deref().unwrap_or(term);
@@ -35,7 +35,7 @@ impl AuditFormatter<'_> {
 
     /// An entry with all its changes.
     pub(in crate::http::console) fn format_in_full(&self, line: &Value) -> AuditRow {
-        self.with_changes(line, &changes_of(line))
+        self.with_changes(line, &entry_changes(line))
     }
 
     fn with_changes(&self, line: &Value, changes: &[&Value]) -> AuditRow {
@@ -44,37 +44,38 @@ impl AuditFormatter<'_> {
         let is_mixed = changes.iter().any(|change| change["object"] != changes[0]["object"]);
         for change in changes {
             let object = change["object"].as_str().unwrap_or_default();
-            let name = self.object(object);
-            if let Some(event) = self.event(object, &name, change) {
+            let name = self.object_name(object);
+            if let Some(event) = self.describe_as_event(object, &name, change) {
                 let is_repeated = headline.split(" · ").any(|sentence| sentence == event.plain());
                 let is_implied = change["field"] == "sub" && headline.starts_with(&event.plain());
                 row.changes.extend((!is_repeated && !is_implied).then(|| event.into_owned()));
                 continue;
             }
             let is_named = !is_mixed && (!object.contains('/') || headline.contains(&name.plain()));
-            let sentence = self.difference(object, change);
+            let sentence = self.describe_difference(object, change);
             row.changes
                 .push(if is_named { sentence } else { self.text.audit_changes.of(name, sentence) }.into_owned());
         }
         row
     }
 
-    fn object(&self, object: &str) -> SafeHtml<'static> {
+    fn object_name(&self, object: &str) -> SafeHtml<'static> {
         match object.split_once('/') {
             Some(("api_tokens", id)) => {
                 let name = self.view.get::<ApiToken>(id).map_or(id, |token| &token.name);
                 self.text.api_token_events.actor(name).into_owned()
             }
             Some(("settings" | "invitations" | "signing_keys" | "saml_certificates", id)) => SafeHtml::escape(id),
-            Some(_) => self.entity(object),
+            Some(_) => self.render_entity(object),
             None => SafeHtml::escape(object),
         }
     }
 
     /// The sentence for a change that is an event of its own, such as a new membership.
-    fn event(&self, object: &str, name: &SafeHtml<'_>, change: &Value) -> Option<SafeHtml<'_>> {
+    fn describe_as_event(&self, object: &str, name: &SafeHtml<'_>, change: &Value) -> Option<SafeHtml<'_>> {
         let (done, old, new) = (&self.text.actions, &change["old"], &change["new"]);
-        let item = |collection: &str| Some(self.entity(&format!("{collection}/{}", new.as_str().or(old.as_str())?)));
+        let item =
+            |collection: &str| Some(self.render_entity(&format!("{collection}/{}", new.as_str().or(old.as_str())?)));
         Some(match (object.split_once('/')?.0, change["field"].as_str()?, new.is_null()) {
             ("users", "sub", false) => done.person_added(name),
             ("users", "sub", true) => done.person_deleted(name),
@@ -92,27 +93,27 @@ impl AuditFormatter<'_> {
         })
     }
 
-    fn difference(&self, object: &str, change: &Value) -> SafeHtml<'_> {
+    fn describe_difference(&self, object: &str, change: &Value) -> SafeHtml<'_> {
         let (text, field) = (&self.text.audit_changes, change["field"].as_str().unwrap_or_default());
-        let (label, old, new) = (self.label(object, field), &change["old"], &change["new"]);
+        let (label, old, new) = (self.field_label(object, field), &change["old"], &change["new"]);
         match (old.is_null(), new.is_null()) {
             (true, _) if new == REDACTED => text.secret_set(label),
             (_, true) if old == REDACTED => text.secret_removed(label),
             _ if old == REDACTED && new == REDACTED => text.secret_changed(label),
-            (true, _) => text.set(label, self.value(field, new)),
-            (_, true) => text.removed(label, self.value(field, old)),
-            _ => text.changed(label, self.value(field, old), self.value(field, new)),
+            (true, _) => text.set(label, self.format_value(field, new)),
+            (_, true) => text.removed(label, self.format_value(field, old)),
+            _ => text.changed(label, self.format_value(field, old), self.format_value(field, new)),
         }
     }
 
-    fn value(&self, field: &str, value: &Value) -> SafeHtml<'_> {
+    fn format_value(&self, field: &str, value: &Value) -> SafeHtml<'_> {
         let text = &self.text.audit_changes;
         match value {
             Value::Bool(true) => text.yes(),
             Value::Bool(false) => text.no(),
             Value::String(value) => text.quoted(value),
             Value::Array(items) if items.is_empty() => text.none(),
-            Value::Array(items) => SafeHtml::join(items.iter().map(|item| self.value(field, item)), ", "),
+            Value::Array(items) => SafeHtml::join(items.iter().map(|item| self.format_value(field, item)), ", "),
             other => match other.as_u64().filter(|_| matches!(field, "expires" | "offboarding")) {
                 Some(seconds) => time_element(self.text, Wall(seconds.saturating_mul(1000))),
                 None => SafeHtml::escape(&other.to_string()),
@@ -121,7 +122,7 @@ impl AuditFormatter<'_> {
     }
 
     /// The console's label for a field, or else its name in the admin API.
-    fn label(&self, object: &str, field: &str) -> SafeHtml<'_> {
+    fn field_label(&self, object: &str, field: &str) -> SafeHtml<'_> {
         let (text, user, policies) = (&self.text.audit_changes, &self.text.person_edit, &self.text.settings_policies);
         match (object.split('/').next().unwrap_or_default(), field) {
             (_, "name" | "group_name") => user.name(),
@@ -148,7 +149,7 @@ impl AuditFormatter<'_> {
             ("clients", "for") => text.allowed_groups(),
             ("clients", "second_factor") | ("policies", "two_factor") => policies.two_factor(),
             // The form's label would suggest minutes.
-            ("clients", field) if field != "access_token_ttl_s" => self.field(field),
+            ("clients", field) if field != "access_token_ttl_s" => self.app_field_label(field),
             ("policies", "two_factor_groups") => policies.two_factor_groups(),
             ("policies", "two_factor_grace_days") => policies.two_factor_grace_days(),
             ("policies", "check_passwords") => policies.check_passwords(),
@@ -156,7 +157,7 @@ impl AuditFormatter<'_> {
             ("policies", "suspend_app_passwords") => policies.suspend_app_passwords(),
             ("policies", "require_recent_sign_in") => policies.require_recent_sign_in(),
             ("settings", field) => {
-                labels::general(self.text, field).map_or_else(|| SafeHtml::escape(field), |[label, _]| label)
+                labels::general_labels(self.text, field).map_or_else(|| SafeHtml::escape(field), |[label, _]| label)
             }
             _ => SafeHtml::escape(field),
         }
@@ -164,7 +165,7 @@ impl AuditFormatter<'_> {
 }
 
 /// The changes of an entry, without the empty fields of a new or deleted object.
-fn changes_of(line: &Value) -> Vec<&Value> {
+fn entry_changes(line: &Value) -> Vec<&Value> {
     let is_empty = |value: &Value| value.is_null() || value == false || value.as_array().is_some_and(Vec::is_empty);
     let is_unset = |change: &Value| {
         ALWAYS_STORED.iter().any(|field| change["field"] == *field)

@@ -1,10 +1,10 @@
-//! Audit entries about imports.
+//! Formats audit log entries about imports.
 
 use super::{AuditEvent, AuditFormatter};
 use crate::i18n::SafeHtml;
 
 impl AuditFormatter<'_> {
-    pub(super) fn of_import(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_import(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         if event.action != "import" {
             return None;
         }

@@ -17,9 +17,9 @@ use symbolon_core::state::{Client, Group, Scope, View};
 use symbolon_core::time::Wall;
 use symbolon_server_base::ports::AUTHENTICATING_ACTIONS;
 
-use super::cluster::clock;
+use super::cluster::format_time;
 use crate::http::admin::audit_log::{MESSAGE_DETAIL, split_error_code};
-use crate::http::admin::node_name::name_of;
+use crate::http::admin::node_name::unique_node_name;
 use crate::i18n::{SafeHtml, Texts};
 
 /// An audit entry, formatted for display.
@@ -83,43 +83,44 @@ impl AuditFormatter<'_> {
     pub(super) fn format(&self, line: &Value) -> AuditRow {
         let word = |name: &str| line[name].as_str().unwrap_or_default();
         let at = Wall(line["at_ms"].as_u64().unwrap_or_default());
-        let (refused, event) = (line["refused"].as_str(), AuditEvent::of(line));
+        let (refused, event) = (line["refused"].as_str(), AuditEvent::from_entry(line));
         let (actor, proven) =
-            (self.actor(event.actor), self.authenticated_actor(&event).filter(|_| refused.is_none()));
+            (self.actor_name(event.actor), self.authenticated_actor(&event).filter(|_| refused.is_none()));
         let (who, from) = match proven {
             Some(who) => (who, Some(actor)),
             None if event.actor.starts_with("anonymous ") => (actor, None),
             None => (actor, line["address"].as_str().map(str::to_owned)),
         };
-        let mut what = self.sentence(&event, refused.is_some());
+        let mut what = self.describe_action(&event, refused.is_some());
         if let Some((part, parts)) = line["part"].as_u64().zip(line["parts"].as_u64()) {
             what = self.text.audit_changes.part(what, part.to_string(), parts.to_string()).into_owned();
         }
         AuditRow {
             at,
-            clock: clock(self.text, at),
+            clock: format_time(self.text, at),
             who,
             from,
             what,
             changes: Vec::new(),
-            refused: refused.map(|_| Refusal::of(self.text, line)),
-            why_page: refused.and_then(|_| self.why_page(&event)),
+            refused: refused.map(|_| Refusal::from_entry(self.text, line)),
+            why_page: refused.and_then(|_| self.diagnosis_url(&event)),
             place: word("where").to_owned(),
         }
     }
 
     /// The sentence that describes an action or its refusal.
-    fn sentence(&self, event: &AuditEvent<'_>, is_refused: bool) -> SafeHtml<'static> {
-        let wording = self.of_user(event).or_else(|| self.of_access(event)).or_else(|| self.of_app(event));
+    fn describe_action(&self, event: &AuditEvent<'_>, is_refused: bool) -> SafeHtml<'static> {
+        let wording =
+            self.of_user(event).or_else(|| self.describe_access(event)).or_else(|| self.describe_app(event));
         let wording = wording
-            .or_else(|| self.of_api_token(event))
-            .or_else(|| self.of_app_password(event))
-            .or_else(|| self.of_import(event))
-            .or_else(|| self.of_saml(event));
+            .or_else(|| self.describe_api_token(event))
+            .or_else(|| self.describe_app_password(event))
+            .or_else(|| self.describe_import(event))
+            .or_else(|| self.describe_saml(event));
         let wording = wording
-            .or_else(|| self.of_names(event))
-            .or_else(|| self.of_group(event))
-            .or_else(|| self.of_cluster(event));
+            .or_else(|| self.describe_names(event))
+            .or_else(|| self.describe_group(event))
+            .or_else(|| self.describe_cluster(event));
         let [done, refused] = wording.unwrap_or_else(|| {
             // A newer version may have written the entry.
             let (text, action) = (&self.text.audit_changes, event.action.replace('_', " "));
@@ -131,7 +132,7 @@ impl AuditFormatter<'_> {
 
     /// The sentences for actions on a person's account, by its owner or by others.
     fn of_user(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not, who) = (&self.text.actions, &self.text.refusals, &self.user(event, event.subject));
+        let (done, not, who) = (&self.text.actions, &self.text.refusals, &self.render_user(event, event.subject));
         Some(match event.action {
             // Using a link leaves two audit lines: one for the new credential, one for the sign-in.
             "use_link" if !event.opened_session => [done.link_used(who), not.link_used(who)],
@@ -157,8 +158,9 @@ impl AuditFormatter<'_> {
             "renew_session" => [done.session_extended(who), not.signed_in(who)],
             "sign_out" => [done.signed_out(who), not.signed_out(who)],
             "end_session" if event.details["session"].is_string() => {
-                let who =
-                    &event.details["user"].as_str().map_or(self.text.trail.somebody(), |it| self.user(event, it));
+                let who = &event.details["user"]
+                    .as_str()
+                    .map_or(self.text.trail.somebody(), |it| self.render_user(event, it));
                 [done.session_ended(who), not.session_ended(who)]
             }
             "end_session" => [done.session_ended(who), not.session_ended(who)],
@@ -202,7 +204,8 @@ impl AuditFormatter<'_> {
     fn user_added(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
         let entries = event.entries.as_array().into_iter().flatten().filter_map(Value::as_str);
         let groups = entries.filter_map(|entry| parse_membership("changed", entry));
-        let groups: Vec<SafeHtml<'_>> = groups.map(|(_, _, group)| self.entity(&format!("groups/{group}"))).collect();
+        let groups: Vec<SafeHtml<'_>> =
+            groups.map(|(_, _, group)| self.render_entity(&format!("groups/{group}"))).collect();
         let done = &self.text.actions;
         let wording = if groups.is_empty() {
             done.person_added(who)
@@ -217,7 +220,7 @@ impl AuditFormatter<'_> {
         let done = &self.text.actions;
         let groups = |key: &str| {
             let names = event.details[key].as_array().into_iter().flatten().filter_map(Value::as_str);
-            names.map(|name| self.entity(&format!("groups/{name}"))).collect::<Vec<_>>()
+            names.map(|name| self.render_entity(&format!("groups/{name}"))).collect::<Vec<_>>()
         };
         let mut sentences = vec![done.person_changed(who)];
         sentences.extend(groups("groups_added").into_iter().map(|group| done.joined(who, group)));
@@ -226,7 +229,7 @@ impl AuditFormatter<'_> {
     }
 
     /// The page that says why somebody cannot sign in or use an app, if the line is about that.
-    fn why_page(&self, event: &AuditEvent<'_>) -> Option<String> {
+    fn diagnosis_url(&self, event: &AuditEvent<'_>) -> Option<String> {
         if event.action == "login" {
             return self
                 .view
@@ -239,10 +242,10 @@ impl AuditFormatter<'_> {
     }
 
     /// The sentences for actions whose subject names both a person and something else.
-    fn of_access(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    fn describe_access(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
-        let person = |name: &str| self.user(event, name);
-        let app = |id: &str| self.entity(&format!("clients/{id}"));
+        let person = |name: &str| self.render_user(event, name);
+        let app = |id: &str| self.render_entity(&format!("clients/{id}"));
         Some(match event.action {
             "set_disabled" => {
                 let (what, name) = subject.split_once(' ')?;
@@ -294,16 +297,16 @@ impl AuditFormatter<'_> {
         })
     }
 
-    fn of_group(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    fn describe_group(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let (done, not) = (&self.text.actions, &self.text.refusals);
         if let Some((name, is_in, group)) = parse_membership(event.action, event.subject) {
-            let (who, group) = (self.user(event, name), self.entity(&format!("groups/{group}")));
+            let (who, group) = (self.render_user(event, name), self.render_entity(&format!("groups/{group}")));
             return Some(match is_in {
                 true => [done.joined(&who, &group), not.joined(who, group)],
                 false => [done.left(&who, &group), not.left(who, group)],
             });
         }
-        let (group, scope) = (|| self.member("groups", event), || self.member("scopes", event));
+        let (group, scope) = (|| self.render_item("groups", event), || self.render_item("scopes", event));
         Some(match event.action {
             "edit_group" if event.is_new => [done.group_added(group()), not.group_changed(group())],
             "edit_group" => [done.group_changed(group()), not.group_changed(group())],
@@ -316,10 +319,10 @@ impl AuditFormatter<'_> {
     }
 
     /// The sentences for actions on nodes, keys, and everything else that has no page.
-    fn of_cluster(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    fn describe_cluster(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
         let (object, node) =
-            (&SafeHtml::escape(subject), &self.entity(subject.split(" by ").next().unwrap_or_default()));
+            (&SafeHtml::escape(subject), &self.render_entity(subject.split(" by ").next().unwrap_or_default()));
         let (more, text) = (subject.strip_suffix(" more"), &self.text.audit_changes);
         Some(match event.action {
             "invite_node" => [done.node_invited(), not.node_invited()],
@@ -369,21 +372,21 @@ impl AuditFormatter<'_> {
         }
     }
 
-    /// Renders a person from their login name. A line that names nobody is about its actor.
-    fn user(&self, event: &AuditEvent<'_>, name: &str) -> SafeHtml<'static> {
+    /// Renders a user from their login name. An entry that names no user is about its actor.
+    fn render_user(&self, event: &AuditEvent<'_>, name: &str) -> SafeHtml<'static> {
         let name = if name.is_empty() { event.actor.strip_prefix("user ").unwrap_or_default() } else { name };
         match name.strip_prefix("users/").or_else(|| name.strip_prefix("factor_resets/")).unwrap_or(name) {
             "" => self.text.trail.somebody().into_owned(),
             // The audit trail does not store an unknown name as it was typed.
             name if name.starts_with("nobody #") => self.text.trail.unknown(&name["nobody #".len()..]).into_owned(),
-            name => self.entity(&format!("users/{name}")),
+            name => self.render_entity(&format!("users/{name}")),
         }
     }
 
     /// Renders the entry of this collection that an audit line is about.
-    fn member(&self, collection: &str, event: &AuditEvent<'_>) -> SafeHtml<'static> {
+    fn render_item(&self, collection: &str, event: &AuditEvent<'_>) -> SafeHtml<'static> {
         let name = event.subject.strip_prefix(collection).and_then(|rest| rest.strip_prefix('/'));
-        self.entity(&format!("{collection}/{}", name.unwrap_or(event.subject)))
+        self.render_entity(&format!("{collection}/{}", name.unwrap_or(event.subject)))
     }
 
     /// The name of an anonymous actor whom the action itself authenticated, such as somebody who signed in.
@@ -394,7 +397,7 @@ impl AuditFormatter<'_> {
         (is_named && is_proven).then(|| app().map_or(self.view.user_name(event.subject), |app| &app.name).to_owned())
     }
 
-    pub(super) fn actor(&self, actor: &str) -> String {
+    pub(super) fn actor_name(&self, actor: &str) -> String {
         match actor.split_once(' ') {
             Some(("user", name)) => self.view.user_name(name).to_owned(),
             Some(("node", name)) => name.to_owned(),
@@ -408,12 +411,12 @@ impl AuditFormatter<'_> {
         }
     }
 
-    fn node(&self, id: &str) -> Option<Arc<str>> {
-        name_of(self.view, id.parse::<NodeId>().ok()?)
+    fn node_name(&self, id: &str) -> Option<Arc<str>> {
+        unique_node_name(self.view, id.parse::<NodeId>().ok()?)
     }
 
     /// Renders an entry of a collection, such as `clients/5f…`, or any other subject.
-    fn entity(&self, name: &str) -> SafeHtml<'static> {
+    fn render_entity(&self, name: &str) -> SafeHtml<'static> {
         let link = |page: &str, id: &str, label: &str| {
             let id: String = url_safe(id);
             SafeHtml::link(&format!("{}{page}{id}", self.root), label)
@@ -432,7 +435,7 @@ impl AuditFormatter<'_> {
             Some(_) => SafeHtml::escape(name),
             None => match self.view.get::<Client>(name) {
                 Some(client) => link("/ui/apps/", name, &client.name),
-                None => self.node(name).map_or_else(|| SafeHtml::escape(name), |node| SafeHtml::escape(&node)),
+                None => self.node_name(name).map_or_else(|| SafeHtml::escape(name), |node| SafeHtml::escape(&node)),
             },
         }
     }
@@ -440,13 +443,13 @@ impl AuditFormatter<'_> {
 
 impl Refusal {
     /// Parses a refusal from the audit trail: an error code, a description, or both.
-    pub(super) fn of(text: &Texts, line: &Value) -> Refusal {
+    pub(super) fn from_entry(text: &Texts, line: &Value) -> Refusal {
         let wording = line["refused"].as_str().unwrap_or_default();
         let (words, code) = match describe_denial(text, wording) {
             Some(words) => (words.into_owned(), wording),
             None => {
                 let (code, why) = split_error_code(wording);
-                (SafeHtml::with_code(&text.say_recorded(&line["details"][MESSAGE_DETAIL], why)), code)
+                (SafeHtml::with_code(&text.localize_recorded(&line["details"][MESSAGE_DETAIL], why)), code)
             }
         };
         Refusal { words, code: code.to_owned() }
@@ -490,7 +493,7 @@ fn parse_membership<'a>(action: &str, subject: &'a str) -> Option<(&'a str, bool
 }
 
 impl<'a> AuditEvent<'a> {
-    fn of(line: &'a Value) -> AuditEvent<'a> {
+    fn from_entry(line: &'a Value) -> AuditEvent<'a> {
         let word = |name: &str| line[name].as_str().unwrap_or_default();
         let subject = word("subject");
         let entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -498,7 +501,10 @@ impl<'a> AuditEvent<'a> {
         let (at, entry) =
             entries.clone().enumerate().find(has_page).or(entries.enumerate().next()).unwrap_or_default();
         AuditEvent {
-            action: action_of(word("action"), subject.split_once('/').map_or("", |(collection, _)| collection)),
+            action: effective_action(
+                word("action"),
+                subject.split_once('/').map_or("", |(collection, _)| collection),
+            ),
             subject,
             entry,
             entries: &line["entries"],
@@ -514,7 +520,7 @@ impl<'a> AuditEvent<'a> {
 
 /// The action of an audit line. A line about a replicated change records only which entry changed, and some actions
 /// have one name for all collections.
-fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
+fn effective_action<'a>(action: &'a str, collection: &str) -> &'a str {
     match (action, collection) {
         ("put" | "changed", "scopes") => "put_scope",
         ("remove" | "removed", "scopes") => "remove_scope",

@@ -7,16 +7,16 @@ use crate::http::account::time_element;
 use crate::i18n::SafeHtml;
 
 impl AuditFormatter<'_> {
-    pub(super) fn of_names(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_names(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let (text, detail) = (&self.text.name_audit, |key: &str| event.details[key].as_str().unwrap_or_default());
-        let who = || self.user(event, event.subject);
+        let who = || self.render_user(event, event.subject);
         let not_changed = || self.text.refusals.person_changed(who());
         let (offboarding, scheduled) = (&self.text.offboarding, event.details["scheduled_ms"].as_u64().map(Wall));
         Some(match event.action {
             "rename_user" => [text.user_renamed(detail("former_name"), detail("name")), text.not_renamed(who())],
             "rename_group" => [
                 text.group_renamed(detail("former_name"), detail("name")),
-                text.not_renamed(self.member("groups", event)),
+                text.not_renamed(self.render_item("groups", event)),
             ],
             "resolve_conflict" => {
                 [self.text.conflicts.resolved(event.subject), self.text.conflicts.not_resolved(event.subject)]

@@ -5,11 +5,11 @@ use crate::i18n::SafeHtml;
 
 impl AuditFormatter<'_> {
     /// The sentences for an action on a SAML certificate, and for its refusal.
-    pub(super) fn of_saml(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+    pub(super) fn describe_saml(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
         let text = &self.text.saml_events;
         let (collection, id) = event.subject.split_once('/').unwrap_or(("", event.subject));
         let created = event.entry.strip_prefix("saml_certificates/").unwrap_or_default();
-        let app = |id: &str| self.entity(&format!("clients/{id}"));
+        let app = |id: &str| self.render_entity(&format!("clients/{id}"));
         Some(match (event.action, collection) {
             ("create_saml_certificate", _) => [text.created(created), text.not_created()],
             ("changed", "saml_certificates") => [text.stored(id), text.not_changed(id)],

@@ -10,41 +10,46 @@ use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, COOKIE, HeaderName};
 use symbolon_core::time::Tick;
-use symbolon_server_base::runtime::shutdown::stopped;
+use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use tokio::sync::watch;
 
-use super::event;
+use super::format_sse_event;
 use crate::http::console::Console;
 use crate::http::console::chunked_body::ChunkSource;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::session::open;
 use crate::http::pages::PageContext;
 
 /// How often an open event stream checks that its reader is still authorized.
 const REAUTHORIZE_MS: u64 = 1_000;
 /// Proxies such as nginx buffer a response until it is complete, unless this header turns that off.
-const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
+const X_ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/events", get(events, Need::VIEW))
+    Routes::new().route("/ui/events", get(stream_events, Requirement::VIEW))
 }
 
 /// Opens the event stream. An unauthorized reader gets a closing event, so the page reloads and leads to the sign-in.
-async fn events(reader: Result<Console, Response>, from: ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+async fn stream_events(
+    reader: Result<Console, Response>,
+    from: ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
     let body = match reader {
-        Ok(console) => Watcher::new(&console.app, from, &headers).into_body(),
+        Ok(console) => EventSubscriber::new(&console.app, from, &headers).into_body(),
         Err(_) => Body::from(closing_event()),
     };
-    let response_headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), (UNBUFFERED, "no")];
+    let response_headers =
+        [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store"), (X_ACCEL_BUFFERING, "no")];
     (response_headers, body).into_response()
 }
 
 fn closing_event() -> Bytes {
-    event("over", "").into()
+    format_sse_event("over", "").into()
 }
 
 /// The state of one browser's event stream.
-struct Watcher {
+struct EventSubscriber {
     app: PageContext,
     /// The reader's cookies and network address.
     headers: HeaderMap,
@@ -56,10 +61,10 @@ struct Watcher {
     is_over: bool,
 }
 
-impl Watcher {
-    fn new(app: &PageContext, ConnectInfo(from): ConnectInfo<SocketAddr>, headers: &HeaderMap) -> Watcher {
+impl EventSubscriber {
+    fn new(app: &PageContext, ConnectInfo(from): ConnectInfo<SocketAddr>, headers: &HeaderMap) -> EventSubscriber {
         let cookies = headers.get_all(COOKIE).iter().map(|value| (COOKIE, value.clone()));
-        Watcher {
+        EventSubscriber {
             headers: cookies.collect(),
             address: from.ip().to_string(),
             samples: app.monitor.samples.subscribe(),
@@ -82,15 +87,15 @@ impl Watcher {
     }
 }
 
-impl ChunkSource for Watcher {
+impl ChunkSource for EventSubscriber {
     /// Waits for the next sample that changes the page, and returns its events.
-    async fn next(mut self) -> Option<(Bytes, Watcher)> {
+    async fn next(mut self) -> Option<(Bytes, EventSubscriber)> {
         let mut stop = self.app.monitor.stop.clone();
         while !self.is_over {
             if self.seen.is_some() {
                 tokio::select! {
                     biased;
-                    () = stopped(&mut stop) => return None,
+                    () = wait_for_stop(&mut stop) => return None,
                     next = self.samples.changed() => next.ok()?,
                 }
             }
@@ -99,7 +104,7 @@ impl ChunkSource for Watcher {
                 return Some((closing_event(), self));
             }
             self.samples.mark_unchanged();
-            let rendered = self.app.monitor.rendered(&self.app, &self.app.text);
+            let rendered = self.app.monitor.render_latest(&self.app, &self.app.text);
             let bytes = match self.seen.replace(rendered.sequence) {
                 Some(seen) if seen == rendered.sequence => continue,
                 Some(seen) if seen == rendered.delta.0 => rendered.delta.1.clone(),

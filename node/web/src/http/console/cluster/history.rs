@@ -14,7 +14,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::probes::Probes;
 use super::status;
-use crate::http::admin::node_name::name_of;
+use crate::http::admin::node_name::unique_node_name;
 
 /// How long a past state stays on the timeline.
 pub(super) const WINDOW_MS: u64 = 60_000;
@@ -27,7 +27,7 @@ const UNREACHABLE_AFTER_MS: u64 = 3_000;
 /// A peer counts as behind if its state has differed from ours, without changing, for this long.
 const BEHIND_MS: u64 = 10_000;
 /// The most states that get a letter of their own.
-const LETTERS: usize = 6;
+const MAX_LABELS: usize = 6;
 
 /// The samples of the last minute.
 #[derive(Default)]
@@ -77,7 +77,7 @@ impl NodeSample {
 /// The timeline of one node's states.
 #[derive(Default)]
 pub(super) struct NodeTimeline {
-    pub(super) spans: VecDeque<Span>,
+    pub(super) spans: VecDeque<StatePeriod>,
     /// Since when the peer's state has differed from this node's.
     diverged_since: Option<Tick>,
     /// When the peer last had the same state as this node.
@@ -86,7 +86,7 @@ pub(super) struct NodeTimeline {
 
 /// A time in which a node held one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Span {
+pub(super) struct StatePeriod {
     pub(super) from: Tick,
     pub(super) state: Option<Digest>,
     pub(super) is_unreachable: bool,
@@ -115,28 +115,28 @@ pub(super) enum Headline {
 /// The letters that label states. A state keeps its letter while it is shown, unless a current state needs one.
 #[derive(Default)]
 struct StateLabels {
-    given: [Option<Digest>; LETTERS],
+    given: [Option<Digest>; MAX_LABELS],
     next: usize,
 }
 
 impl StateLabels {
-    fn of(&self, state: Digest) -> Option<usize> {
+    fn index_of(&self, state: Digest) -> Option<usize> {
         self.given.iter().position(|given| *given == Some(state))
     }
 
     /// Gives a letter to each state that is held now. `shown` are those of the last minute.
-    fn assign(&mut self, current: &BTreeSet<Digest>, shown: &BTreeSet<Digest>) {
+    fn assign_labels(&mut self, current: &BTreeSet<Digest>, shown: &BTreeSet<Digest>) {
         for state in current {
-            if self.of(*state).is_some() {
+            if self.index_of(*state).is_some() {
                 continue;
             }
             let unless_in = |kept: &BTreeSet<Digest>| {
-                let mut turn = (0..LETTERS).map(|step| (self.next + step) % LETTERS);
+                let mut turn = (0..MAX_LABELS).map(|step| (self.next + step) % MAX_LABELS);
                 turn.find(|at| self.given[*at].is_none_or(|given| !kept.contains(&given)))
             };
             if let Some(at) = unless_in(shown).or_else(|| unless_in(current)) {
                 self.given[at] = Some(*state);
-                self.next = (at + 1) % LETTERS;
+                self.next = (at + 1) % MAX_LABELS;
             }
         }
     }
@@ -144,14 +144,14 @@ impl StateLabels {
 
 impl Sample {
     /// Builds a sample of this node and its peers from the gossip counters, this node's readiness and the probes.
-    pub(super) fn of(view: &View, stats: &Stats, readiness: Readiness, probes: &Probes, now: Now) -> Sample {
+    pub(super) fn capture(view: &View, stats: &Stats, readiness: Readiness, probes: &Probes, now: Now) -> Sample {
         let own = view.identity.node;
         let mut nodes: Vec<NodeSample> = stats
             .peers
             .iter()
             .map(|(id, peer)| NodeSample {
                 id: *id,
-                name: name_of(view, *id).unwrap_or_else(|| peer.address.clone()),
+                name: unique_node_name(view, *id).unwrap_or_else(|| peer.address.clone()),
                 address: peer.address.clone(),
                 state: peer.state,
                 is_unreachable: is_peer_unreachable(peer, probes.has_failed(*id, peer), now.wall),
@@ -162,7 +162,7 @@ impl Sample {
             .collect();
         nodes.push(NodeSample {
             id: own,
-            name: name_of(view, own).unwrap_or_else(|| view.identity.name.clone()),
+            name: unique_node_name(view, own).unwrap_or_else(|| view.identity.name.clone()),
             address: view.config.address.as_str().into(),
             state: Some(stats.state),
             is_unreachable: false,
@@ -200,7 +200,7 @@ impl History {
         for node in &sample.nodes {
             let lane = self.lanes.entry(node.id).or_default();
             let (state, is_unreachable) = (node.state, node.is_unreachable);
-            lane.add(Span { from: now, state, is_unreachable, is_origin: origin == Some(node.id) });
+            lane.add(StatePeriod { from: now, state, is_unreachable, is_origin: origin == Some(node.id) });
             if state == own {
                 (lane.diverged_since, lane.last_in_sync) = (None, Some(sample.now.wall));
             } else {
@@ -209,7 +209,7 @@ impl History {
         }
         let current = sample.nodes.iter().filter_map(|node| node.state).collect();
         let shown = self.lanes.values().flat_map(|lane| &lane.spans).filter_map(|span| span.state).collect();
-        self.letters.assign(&current, &shown);
+        self.letters.assign_labels(&current, &shown);
         self.headline = self.summarize(&sample);
         self.latest = Some(sample);
     }
@@ -250,24 +250,24 @@ impl History {
 
     /// The status of a node of the latest sample.
     pub(super) fn health(&self, node: &NodeSample, now: Tick) -> Health {
-        status::of_former_member(node.standing).unwrap_or_else(|| match node.is_unreachable {
+        status::for_former_member(node.standing).unwrap_or_else(|| match node.is_unreachable {
             true => Health::Unreachable,
-            false => Health::of_reachable(node.readiness.as_ref(), self.is_behind(node, now)),
+            false => Health::for_reachable_member(node.readiness.as_ref(), self.is_behind(node, now)),
         })
     }
 
     /// The index of a state's letter, if the state has one.
-    pub(super) fn letter(&self, state: Option<Digest>) -> Option<usize> {
-        self.letters.of(state?)
+    pub(super) fn label_index(&self, state: Option<Digest>) -> Option<usize> {
+        self.letters.index_of(state?)
     }
 
-    pub(super) fn lane(&self, node: NodeId) -> impl Iterator<Item = &Span> {
+    pub(super) fn node_periods(&self, node: NodeId) -> impl Iterator<Item = &StatePeriod> {
         self.lanes.get(&node).into_iter().flat_map(|lane| &lane.spans)
     }
 
     /// Whether a node has the changes made at `written`. A node in sync with this node has them all; any other has
     /// those from before it was last in sync.
-    pub(super) fn has(&self, node: &NodeSample, written: Wall) -> bool {
+    pub(super) fn has_changes(&self, node: &NodeSample, written: Wall) -> bool {
         let Some(lane) = self.lanes.get(&node.id) else { return false };
         let known = lane.last_in_sync.or_else(|| node.peer.as_ref()?.last_exchange);
         lane.diverged_since.is_none() || known.is_some_and(|known| written <= known)
@@ -275,7 +275,7 @@ impl History {
 }
 
 impl NodeTimeline {
-    fn add(&mut self, span: Span) {
+    fn add(&mut self, span: StatePeriod) {
         let now = span.from.0;
         match self.spans.back_mut() {
             Some(last) if (last.state, last.is_unreachable) == (span.state, span.is_unreachable) => {}

@@ -6,7 +6,7 @@ use askama::Template;
 use symbolon_api::health::Health;
 
 use super::render::NodeRow;
-use super::status::Status;
+use super::status::StatusBadge;
 use crate::i18n::Texts;
 
 /// The most nodes for which a diagram is drawn. The table always lists all nodes.
@@ -27,7 +27,7 @@ pub(super) struct Mesh<'a> {
     label: String,
     /// The position of this node, where all lines start. It has no data on connections between other nodes.
     own: Point,
-    nodes: Vec<Dot<'a>>,
+    nodes: Vec<NodeMarker<'a>>,
     has_words: bool,
 }
 
@@ -38,8 +38,8 @@ struct Point {
     y: String,
 }
 
-struct Dot<'a> {
-    status: &'a Status,
+struct NodeMarker<'a> {
+    status: &'a StatusBadge,
     is_self: bool,
     at: Point,
     name: String,
@@ -56,8 +56,8 @@ impl<'a> Mesh<'a> {
         let has_words = rows.len() <= MAX_WITH_WORDS;
         // The first node is at the top.
         let angle = |index: usize| index as f64 * TAU / rows.len() as f64 - TAU / 4.0;
-        let nodes: Vec<Dot<'a>> =
-            rows.iter().enumerate().map(|(index, row)| Dot::new(row, angle(index), has_words)).collect();
+        let nodes: Vec<NodeMarker<'a>> =
+            rows.iter().enumerate().map(|(index, row)| NodeMarker::new(row, angle(index), has_words)).collect();
         let own = rows.iter().position(|row| row.is_self)?;
         let reachable = nodes.iter().filter(|node| !node.is_self && node.is_reachable()).count();
         let label = text.cluster.links(&rows[own].name, reachable, rows.len() - 1).plain();
@@ -65,8 +65,8 @@ impl<'a> Mesh<'a> {
     }
 }
 
-impl<'a> Dot<'a> {
-    fn new(row: &'a NodeRow, angle: f64, has_word: bool) -> Dot<'a> {
+impl<'a> NodeMarker<'a> {
+    fn new(row: &'a NodeRow, angle: f64, has_word: bool) -> NodeMarker<'a> {
         let (x, y) = (CENTER.0 + RADIUS * angle.cos(), CENTER.1 + RADIUS * angle.sin());
         // Labels go below the nodes in the lower half, and above the others.
         let name_y = match (angle.sin() > 0.01, has_word) {
@@ -75,11 +75,11 @@ impl<'a> Dot<'a> {
             (false, false) => y - 19.0,
         };
         let [x, y, name_y, word_y] = [x, y, name_y, name_y + LINE_HEIGHT].map(|number| format!("{number:.1}"));
-        Dot {
+        NodeMarker {
             status: &row.status,
             is_self: row.is_self,
             at: Point { x, y },
-            name: shortened(&row.name),
+            name: shorten_name(&row.name),
             name_y,
             word_y,
         }
@@ -91,7 +91,7 @@ impl<'a> Dot<'a> {
 }
 
 /// Shortens a node name in the middle, because names often differ only at one end.
-fn shortened(name: &str) -> String {
+fn shorten_name(name: &str) -> String {
     let letters: Vec<char> = name.chars().collect();
     match letters.len() > MAX_NAME {
         true => {

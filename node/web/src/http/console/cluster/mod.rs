@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use self::history::{History, Sample};
 use self::probes::Probes;
 use self::recent_changes::RecentChanges;
-pub(super) use self::render::clock;
+pub(super) use self::render::format_time;
 use self::render::{OverviewData, RenderContext};
 use super::audit_format::AuditFormatter;
 use crate::http::console::routing::Routes;
@@ -90,7 +90,7 @@ impl ClusterMonitor {
     }
 
     /// The parts for the latest sample in one language. The first caller renders them for all.
-    pub(super) fn rendered(&self, app: &App, text: &Arc<Texts>) -> Arc<RenderedSample> {
+    pub(super) fn render_latest(&self, app: &App, text: &Arc<Texts>) -> Arc<RenderedSample> {
         let sequence = *self.samples.borrow();
         let mut rendered = lock(&self.rendered);
         let before = rendered.get(&text.language);
@@ -104,7 +104,7 @@ impl ClusterMonitor {
     }
 
     fn render_parts(&self, app: &App, text: &Arc<Texts>) -> Vec<(&'static str, String)> {
-        self.with_overview(app, text, |scene| scene.parts()).unwrap_or_default()
+        self.with_overview(app, text, |scene| scene.render_fragments()).unwrap_or_default()
     }
 
     /// Calls `act` with the data of the latest sample; `None` before the first sample.
@@ -133,8 +133,8 @@ impl RenderedSample {
     fn new(sequence: u64, parts: Vec<(&'static str, String)>, before: Option<&RenderedSample>) -> RenderedSample {
         let (mut all, mut delta) = (String::new(), String::new());
         for (id, html) in &parts {
-            let event = event(id, html);
-            if before.is_none_or(|before| before.part(id) != html) {
+            let event = format_sse_event(id, html);
+            if before.is_none_or(|before| before.fragment_html(id) != html) {
                 delta += &event;
             }
             // The part for screen readers is sent only when it changes.
@@ -151,13 +151,13 @@ impl RenderedSample {
     }
 
     /// The HTML inside the element with this id.
-    pub(super) fn part(&self, id: &str) -> &str {
+    pub(super) fn fragment_html(&self, id: &str) -> &str {
         self.parts.iter().find(|(part, _)| *part == id).map_or("", |(_, html)| html)
     }
 }
 
 /// Formats one server-sent event.
-fn event(name: &str, data: &str) -> String {
+fn format_sse_event(name: &str, data: &str) -> String {
     let lines: String = data.split('\n').map(|line| format!("data: {line}\n")).collect();
     format!("event: {name}\n{lines}\n")
 }
@@ -200,11 +200,11 @@ impl App {
         // While the store is down there are no counters, so the last sample is kept.
         let stats = match self.handle.is_down() {
             true => None,
-            false => tokio::time::timeout(REPORT_TIMEOUT, self.handle.report()).await.ok().flatten(),
+            false => tokio::time::timeout(REPORT_TIMEOUT, self.handle.gossip_stats()).await.ok().flatten(),
         };
         if let Some(stats) = stats {
             let (view, readiness) = (self.handle.view(), ops::readiness(self));
-            let sample = Sample::of(&view, &stats, readiness, &lock(&self.monitor.probes), self.clock.now());
+            let sample = Sample::capture(&view, &stats, readiness, &lock(&self.monitor.probes), self.clock.now());
             lock(&self.monitor.history).add(sample);
         }
         self.monitor.samples.send_modify(|count| *count += 1);
@@ -226,7 +226,7 @@ async fn keep_sampling(app: Weak<App>) {
         if is_watched {
             recent_changes::refresh(&app);
             probes::refresh(&app);
-            app.handle.watched();
+            app.handle.notify_status_watch();
         }
         app.sample_cluster().await;
     }

@@ -14,16 +14,16 @@ use symbolon_core::time::Wall;
 
 use super::history::NodeSample;
 use super::render::NodeRow;
-use super::status::{self, Status};
-use super::{clock, probes};
+use super::status::{self, StatusBadge};
+use super::{format_time, probes};
 use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::console::replication_status::{self, ReplicationStatus};
-use crate::http::console::routing::{Need, Routes, get, post};
-use crate::http::console::{Console, parameter};
-use crate::http::middleware::read::Wait;
+use crate::http::console::routing::{Requirement, Routes, get, post};
+use crate::http::console::{Console, query_param};
+use crate::http::middleware::read::WaitParams;
 use crate::http::pages::problem::problem_page;
 use crate::http::pages::response::{reject_form, render};
 use crate::http::peer::join;
@@ -32,10 +32,13 @@ use crate::setup::deployment::InstallMethod;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/nodes", get(list, Need::VIEW))
-        .route("/ui/nodes/invite", get(show_invite, Need::VIEW).post(invite, Need::CHANGE.fresh()))
-        .route("/ui/nodes/invitations/{id}/revoke", post(revoke, Need::CHANGE))
-        .route("/ui/nodes/{id}/expel", get(expel, Need::VIEW))
+        .route("/ui/nodes", get(list, Requirement::VIEW))
+        .route(
+            "/ui/nodes/invite",
+            get(show_invite, Requirement::VIEW).post(invite, Requirement::CHANGE.with_fresh_sign_in()),
+        )
+        .route("/ui/nodes/invitations/{id}/revoke", post(revoke, Requirement::CHANGE))
+        .route("/ui/nodes/{id}/expel", get(expel, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -76,7 +79,7 @@ struct NodeCounters {
 struct FormerMember {
     name: Arc<str>,
     address: Arc<str>,
-    status: Status,
+    status: StatusBadge,
 }
 
 #[derive(Template)]
@@ -130,7 +133,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
             NodeCounters {
                 id: node.id.to_string(),
                 address: node.address.clone(),
-                row: scene.row(node),
+                row: scene.node_row(node),
                 traffic: peer
                     .map(|peer| {
                         [peer.bytes_out, peer.bytes_in].map(|bytes| format_bytes(&app.text, bytes)).join(", ")
@@ -139,15 +142,16 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
                 refused: peer.map_or(0, |peer| peer.rejects.values().sum()),
             }
         };
-        (scene.seen().to_string(), scene.sample.nodes.iter().map(counted).collect())
+        (scene.sample_caption().to_string(), scene.sample.nodes.iter().map(counted).collect())
     });
     let (seen, nodes): (String, Vec<NodeCounters>) = seen.unwrap_or_default();
     let former = former_members(&view, &app.text, &nodes, app.now());
-    let advice = app.monitor.rendered(app, &app.text).part("advice").to_owned();
+    let advice = app.monitor.render_latest(app, &app.text).fragment_html("advice").to_owned();
     let (mut invitations, mut joined_despite_revocation) = (Vec::new(), Vec::new());
     for invitation in node_invitations(&view, app.now(), &app.crypto) {
         if invitation.status == InvitationStatus::Open {
-            let (inviter, expires) = (name_or_id(&view, invitation.inviter), clock(&app.text, invitation.expires));
+            let (inviter, expires) =
+                (name_or_id(&view, invitation.inviter), format_time(&app.text, invitation.expires));
             invitations.push(OpenInvitation { id: invitation.id, inviter, expires });
         } else if invitation.status == InvitationStatus::Revoked {
             let members = invitation.joined.into_iter().filter(|node| view.roster.is_member(*node));
@@ -160,8 +164,8 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 async fn revoke(console: Console, Path(id): Path<String>) -> Response {
-    match console.change(RevokeNodeInvitation { id }, &Wait::default().or_brief()).await {
-        Ok(((), receipt)) => console.done("/ui/nodes", "invitation-revoked", &receipt),
+    match console.apply_change(RevokeNodeInvitation { id }, &WaitParams::default().or_brief()).await {
+        Ok(((), receipt)) => console.redirect_done("/ui/nodes", "invitation-revoked", &receipt),
         Err(error) => error.into_response(),
     }
 }
@@ -169,13 +173,13 @@ async fn revoke(console: Console, Path(id): Path<String>) -> Response {
 /// The former members that `symbolon status` also lists, except those that are already `shown`.
 fn former_members(view: &View, text: &Texts, shown: &[NodeCounters], now: Wall) -> Vec<FormerMember> {
     let former = |record: &Arc<NodeRecord>| {
-        let health = status::of_former_member(admission::standing(view, record.node))?;
+        let health = status::for_former_member(admission::standing(view, record.node))?;
         let id = record.node.to_string();
         let is_listed = admission::is_listed(view, record.node, now) && shown.iter().all(|node| node.id != id);
         is_listed.then(|| FormerMember {
             name: name_or_id(view, record.node),
             address: record.address.clone(),
-            status: Status::new(text, health),
+            status: StatusBadge::new(text, health),
         })
     };
     view.nodes.values().filter_map(former).collect()
@@ -184,9 +188,9 @@ fn former_members(view: &View, text: &Texts, shown: &[NodeCounters], now: Wall) 
 /// Formats a byte count in kB, MB or GB.
 fn format_bytes(text: &Texts, bytes: u64) -> String {
     match bytes {
-        0..1_000_000 => format!("{} kB", text.number(bytes as f64 / 1e3, 0)),
-        1_000_000..1_000_000_000 => format!("{} MB", text.number(bytes as f64 / 1e6, 1)),
-        _ => format!("{} GB", text.number(bytes as f64 / 1e9, 1)),
+        0..1_000_000 => format!("{} kB", text.format_number(bytes as f64 / 1e3, 0)),
+        1_000_000..1_000_000_000 => format!("{} MB", text.format_number(bytes as f64 / 1e6, 1)),
+        _ => format!("{} GB", text.format_number(bytes as f64 / 1e9, 1)),
     }
 }
 
@@ -195,7 +199,7 @@ async fn show_invite(console: Console, RawQuery(query): RawQuery) -> Result<Resp
     if has_key {
         console.require_recent_sign_in()?;
     }
-    let is_told = query.is_some_and(|query| parameter(&query, "kept").is_some());
+    let is_told = query.is_some_and(|query| query_param(&query, "kept").is_some());
     Ok(render(&InvitePage { is_told, ..invite_page(&console, has_key) }))
 }
 
@@ -219,15 +223,23 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
 /// Creates an invitation in the same way as `symbolon node invite`.
 async fn invite(console: Console) -> Result<Response, Response> {
     let page = invite_page(&console, true);
-    Ok(match console.change(Invite, &Wait::default().or_brief()).await {
+    Ok(match console.apply_change(Invite, &WaitParams::default().or_brief()).await {
         Ok((invitation, receipt)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::encode_invitation(&console.app, &invitation);
-            let ways = console.app.branding.home.others().map(|installed| (installed, installed.join(&invitation)));
+            let ways = console
+                .app
+                .branding
+                .home
+                .install_methods()
+                .map(|installed| (installed, installed.join_commands(&invitation)));
             let held = page.frame.has_peers.then(|| {
-                ReplicationStatus::read(&console.view(), &replication_status::lacking(&console.view(), &receipt))
+                ReplicationStatus::read(
+                    &console.view(),
+                    &replication_status::encode_pending_nodes(&console.view(), &receipt),
+                )
             });
-            render(&InvitePage { made: Some((clock(&console.app.text, until), ways)), held, ..page })
+            render(&InvitePage { made: Some((format_time(&console.app.text, until), ways)), held, ..page })
         }
         Err(error) => reject_form(&InvitePage { problem: error.message, ..page }).into_response(),
     })

@@ -15,7 +15,7 @@ use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, MenuItem};
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::render;
 use crate::http::{App, ops};
 use crate::i18n::{SafeHtml, Texts};
@@ -30,7 +30,7 @@ const MAX_EXPIRIES: usize = 5;
 const MAX_COUNT: usize = 1000;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/overview", get(show, Need::VIEW))
+    Routes::new().route("/ui/overview", get(show, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -52,7 +52,7 @@ struct OverviewPage<'a> {
 
 impl OverviewPage<'_> {
     /// Formats a count of apps or people for display.
-    fn counted(&self, number: &usize) -> String {
+    fn format_count(&self, number: &usize) -> String {
         if *number > MAX_COUNT { format!("{MAX_COUNT}+") } else { number.to_string() }
     }
 }
@@ -68,13 +68,13 @@ struct UpcomingExpiry<'a> {
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     tokio::join!(recent_changes::read(&console.app), probes::read(&console.app));
     let (view, app) = (console.view(), &console.app);
-    let drawn = app.monitor.rendered(app, &app.text);
+    let rendered = app.monitor.render_latest(app, &app.text);
     // Only a lone node shows the numbers of apps and people.
     let limit = if view.pinned.is_empty() { MAX_COUNT + 1 } else { 0 };
     let count = |collection| view.ids(collection, "").take(limit).count();
     render(&OverviewPage {
         frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
-        drawn: &drawn,
+        drawn: &rendered,
         issuer_node: issuer_url::single_point_of_failure(&view),
         has_conflicts: view.conflicts().next().is_some(),
         last_backup: last_backup(app, &view, &app.text),
@@ -87,9 +87,9 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 
 /// Describes the latest backup of any reachable node. Each contains all replicated data.
 fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'a>> {
-    let own = ops::backups::last(app).map(|created| (created, view.identity.node));
+    let own = ops::backups::last_backup_time(app).map(|created| (created, view.identity.node));
     let (created, node) = lock(&app.monitor.probes).backups().chain(own).max()?;
-    Some(text.backup_status.last(render::ago(text, created, app.now()), name_or_id(view, node)))
+    Some(text.backup_status.last(render::time_ago(text, created, app.now()), name_or_id(view, node)))
 }
 
 /// The keys and certificates that expire next, the earliest first.
@@ -97,12 +97,13 @@ fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Upco
     let (text, now) = (&text.cluster, app.now());
     let own = name_or_id(view, view.identity.node);
     let certificate = ops::served_certificate(app).map(|certificate| UpcomingExpiry {
-        at: certificate.ends(),
+        at: certificate.expires_at(),
         what: text.certificate_ends(own),
-        advice: certificate.authority().is_none().then(|| text.renew_certificate()),
+        advice: certificate.ca_key_id().is_none().then(|| text.renew_certificate()),
     });
-    let signing =
-        |node: &'a Arc<NodeRecord>| node.token_keys.iter().find(|key| signs(view, key)).map(|key| (node, key));
+    let signing = |node: &'a Arc<NodeRecord>| {
+        node.token_keys.iter().find(|key| is_signing_key(view, key)).map(|key| (node, key))
+    };
     let keys = view.nodes.values().filter_map(signing).map(|(node, key)| UpcomingExpiry {
         at: key.published.after(view.config.tokens.key_lifetime),
         what: text.key_ends(name_or_id(view, node.node)),
@@ -118,6 +119,6 @@ fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Upco
 }
 
 /// Whether access tokens are signed with this key now.
-fn signs(view: &View, key: &PublishedKey) -> bool {
+fn is_signing_key(view: &View, key: &PublishedKey) -> bool {
     key.stage == KeyStage::Active && key.algorithm() == JwsAlgorithm::Es256 && !view.key_is_withdrawn(&key.kid)
 }

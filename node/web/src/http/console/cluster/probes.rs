@@ -35,11 +35,11 @@ pub(super) struct Probes(BTreeMap<NodeId, Probe>);
 struct Probe {
     started: Option<Tick>,
     is_running: bool,
-    outcome: Option<Outcome>,
+    outcome: Option<ProbeOutcome>,
     last_backup: Option<Wall>,
 }
 
-enum Outcome {
+enum ProbeOutcome {
     Reported {
         readiness: Readiness,
         at: Tick,
@@ -54,8 +54,8 @@ impl Probes {
     /// The readiness that a peer reported recently.
     pub(super) fn readiness(&self, node: NodeId, now: Tick) -> Option<&Readiness> {
         match self.0.get(&node)?.outcome.as_ref()? {
-            Outcome::Reported { readiness, at } => (now.0 < at.0 + VALID_MS).then_some(readiness),
-            Outcome::Failed { .. } => None,
+            ProbeOutcome::Reported { readiness, at } => (now.0 < at.0 + VALID_MS).then_some(readiness),
+            ProbeOutcome::Failed { .. } => None,
         }
     }
 
@@ -67,13 +67,13 @@ impl Probes {
     /// Whether the latest probe failed, and the peer has sent nothing since.
     pub(super) fn has_failed(&self, node: NodeId, peer: &PeerStats) -> bool {
         let outcome = self.0.get(&node).and_then(|probe| probe.outcome.as_ref());
-        matches!(outcome, Some(Outcome::Failed { last_exchange }) if *last_exchange == peer.last_exchange)
+        matches!(outcome, Some(ProbeOutcome::Failed { last_exchange }) if *last_exchange == peer.last_exchange)
     }
 }
 
 /// Starts the probes that are due, in the background.
 pub(super) fn refresh(app: &Arc<App>) -> Vec<JoinHandle<()>> {
-    let (members, now) = (app.members.others(), app.clock.now().tick);
+    let (members, now) = (app.members.other_members(), app.clock.now().tick);
     let peers: BTreeMap<NodeId, Option<Wall>> = {
         let history = lock(&app.monitor.history);
         let nodes = history.latest.iter().flat_map(|sample| &sample.nodes).filter(|node| members.contains(&node.id));
@@ -108,9 +108,9 @@ pub(super) async fn read(app: &Arc<App>) {
 }
 
 async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
-    let reported = |readiness| Outcome::Reported { readiness, at: app.clock.now().tick };
+    let reported = |readiness| ProbeOutcome::Reported { readiness, at: app.clock.now().tick };
     let mut last_backup = None;
-    let outcome = match tokio::time::timeout(TIMEOUT, app.members.ask(node, KIND, &[])).await {
+    let outcome = match tokio::time::timeout(TIMEOUT, app.members.send_query(node, KIND, &[])).await {
         Ok(Ok(response)) => serde_json::from_slice(&response).ok().map(|report: NodeReport| {
             last_backup = report.last_backup_ms.map(Wall);
             reported(report.readiness)
@@ -118,7 +118,7 @@ async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
         Ok(Err(silence)) if silence.is_rejection(Reject::Unavailable) => Some(reported(not_caught_up(&app, node))),
         Ok(Err(silence)) if silence.is_rejection(Reject::Busy) => None,
         Ok(Err(PeerQueryError::Older | PeerQueryError::Refused(_))) => None,
-        Ok(Err(PeerQueryError::Lost(_))) | Err(_) => Some(Outcome::Failed { last_exchange }),
+        Ok(Err(PeerQueryError::Lost(_))) | Err(_) => Some(ProbeOutcome::Failed { last_exchange }),
     };
     if let Some(probe) = lock(&app.monitor.probes).0.get_mut(&node) {
         (probe.is_running, probe.outcome, probe.last_backup) = (false, outcome, last_backup);

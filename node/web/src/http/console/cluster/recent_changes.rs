@@ -50,7 +50,7 @@ pub(super) fn refresh(app: &Arc<App>) {
     let app = app.clone();
     tokio::spawn(async move {
         let lines = cluster_audit::search_all(&app, audit_request()).await.lines;
-        store(&app, lines, (state, now));
+        update_cache(&app, lines, (state, now));
     });
 }
 
@@ -65,14 +65,14 @@ pub(super) async fn read(app: &Arc<App>) {
         Ok(merged) => Some(merged),
         Err(_) => cluster_audit::search_one(app, &own, audit_request()).await,
     };
-    store(app, merged.map(|merged| merged.lines).unwrap_or_default(), (state, now));
+    update_cache(app, merged.map(|merged| merged.lines).unwrap_or_default(), (state, now));
 }
 
 fn audit_request() -> AuditRequest {
     AuditRequest { limit: MAX_SCANNED, authors: OriginFilter::This, replicated: true, ..AuditRequest::default() }
 }
 
-fn store(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {
+fn update_cache(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {
     let lines = lines.into_iter().filter(is_change).take(MAX_SHOWN).collect();
     *lock(&app.monitor.latest) = RecentChanges { lines, read_at: Some(of), is_reading: false };
 }

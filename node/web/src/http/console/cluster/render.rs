@@ -12,9 +12,9 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::time_of_day;
 
 use super::LIVE_REGION_ID;
-use super::history::{Headline, History, NodeSample, Sample, Span, WINDOW_MS};
+use super::history::{Headline, History, NodeSample, Sample, StatePeriod, WINDOW_MS};
 use super::mesh::{MAX_DRAWN, Mesh};
-use super::status::Status;
+use super::status::StatusBadge;
 use crate::http::console::audit_format::AuditRow;
 use crate::http::console::replication_status::ReplicationStatus;
 use crate::i18n::{SafeHtml, Texts};
@@ -52,14 +52,14 @@ impl fmt::Display for StateColor {
 
 #[derive(Template)]
 #[template(path = "console/cluster/statuses.html")]
-struct Statuses<'a> {
+struct StatusesFragment<'a> {
     around: &'a RenderContext,
     rows: &'a [NodeRow],
 }
 
 #[derive(Template)]
 #[template(path = "console/cluster/trace.html")]
-struct Trace<'a> {
+struct TimelineFragment<'a> {
     around: &'a RenderContext,
     rows: &'a [NodeRow],
 }
@@ -68,11 +68,11 @@ struct Trace<'a> {
 pub(super) struct NodeRow {
     pub(super) name: Arc<str>,
     pub(super) is_self: bool,
-    pub(super) status: Status,
+    pub(super) status: StatusBadge,
     state: StateColor,
     /// The start of the state digest; empty if the node never reported one.
     digest: String,
-    stripes: Vec<Stripe>,
+    stripes: Vec<TimelineSegment>,
     /// A text alternative for readers who cannot see the stripes.
     said: String,
     pub(super) lag: u64,
@@ -82,7 +82,7 @@ pub(super) struct NodeRow {
 }
 
 /// A period during which a node had one state, in percent of the displayed minute.
-struct Stripe {
+struct TimelineSegment {
     state: StateColor,
     from: String,
     to: String,
@@ -92,7 +92,7 @@ struct Stripe {
     is_last: bool,
 }
 
-impl Stripe {
+impl TimelineSegment {
     fn class(&self) -> String {
         let colour = StateColor { is_old: false, ..self.state };
         format!("{colour}{}", if self.is_last { " now" } else { "" })
@@ -101,7 +101,7 @@ impl Stripe {
 
 #[derive(Template)]
 #[template(path = "console/cluster/changes.html")]
-struct Changes<'a> {
+struct ChangesFragment<'a> {
     around: &'a RenderContext,
     changes: Vec<(ReplicationStatus, AuditRow)>,
     has_peers: bool,
@@ -118,7 +118,7 @@ struct HealthIndicator {
 
 #[derive(Template)]
 #[template(path = "console/cluster/advice.html")]
-struct Advice<'a> {
+struct AdviceFragment<'a> {
     around: &'a RenderContext,
     split: Option<PartitionNotice<'a>>,
     /// The problems that this node reports, verbatim.
@@ -145,20 +145,20 @@ pub(super) struct OverviewData<'a> {
 
 impl OverviewData<'_> {
     /// Renders all parts, each with the id of its HTML element.
-    pub(super) fn parts(mut self) -> Vec<(&'static str, String)> {
+    pub(super) fn render_fragments(mut self) -> Vec<(&'static str, String)> {
         let changes = std::mem::take(&mut self.changes);
-        let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.row(node)).collect();
+        let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.node_row(node)).collect();
         let (around, rows) = (self.around, &rows[..]);
         vec![
             ("truth", self.headline().to_string()),
             (LIVE_REGION_ID, self.headline().plain()),
-            ("seen", self.seen().to_string()),
-            ("advice", html(&self.advice())),
-            ("mesh", Mesh::new(&around.text, rows).map(|mesh| html(&mesh)).unwrap_or_default()),
-            ("statuses", html(&Statuses { around, rows })),
-            ("trace", html(&Trace { around, rows })),
-            ("changes", html(&self.latest(changes))),
-            ("pulse", html(&self.pulse(rows))),
+            ("seen", self.sample_caption().to_string()),
+            ("advice", render_html(&self.advice())),
+            ("mesh", Mesh::new(&around.text, rows).map(|mesh| render_html(&mesh)).unwrap_or_default()),
+            ("statuses", render_html(&StatusesFragment { around, rows })),
+            ("trace", render_html(&TimelineFragment { around, rows })),
+            ("changes", render_html(&self.latest(changes))),
+            ("pulse", render_html(&self.health_indicator(rows))),
         ]
     }
 
@@ -187,7 +187,7 @@ impl OverviewData<'_> {
     }
 
     /// A short form of the headline that fits beside the menu.
-    fn pulse(&self, rows: &[NodeRow]) -> HealthIndicator {
+    fn health_indicator(&self, rows: &[NodeRow]) -> HealthIndicator {
         let (text, headline) = (&self.around.text.cluster, &self.history.headline);
         let alarms = rows.iter().filter(|row| row.status.health == Health::NeedsAttention).count();
         let says = match headline {
@@ -207,12 +207,12 @@ impl OverviewData<'_> {
     }
 
     /// Names the node whose view the page shows, and the time of the sample.
-    pub(super) fn seen(&self) -> SafeHtml<'_> {
+    pub(super) fn sample_caption(&self) -> SafeHtml<'_> {
         let text = &self.around.text.cluster;
-        text.seen(self.own_name(), clock(&self.around.text, self.sample.now.wall))
+        text.seen(self.own_name(), format_time(&self.around.text, self.sample.now.wall))
     }
 
-    fn advice(&self) -> Advice<'_> {
+    fn advice(&self) -> AdviceFragment<'_> {
         let text = &self.around.text.cluster;
         let away: Vec<&str> =
             self.sample.nodes.iter().filter(|node| node.is_unreachable).map(|node| &*node.name).collect();
@@ -230,42 +230,42 @@ impl OverviewData<'_> {
         let is_listed = |problem: &&Condition| !super::has_own_notice(problem);
         let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
         let peers = peers.filter(|(_, problems)| !problems.is_empty());
-        Advice { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
+        AdviceFragment { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
     }
 
-    pub(super) fn row(&self, node: &NodeSample) -> NodeRow {
+    pub(super) fn node_row(&self, node: &NodeSample) -> NodeRow {
         let (text, now) = (&self.around.text, self.sample.now.wall);
         let last = node.peer.as_ref().and_then(|peer| peer.last_exchange);
-        let said = match last.filter(|_| node.is_unreachable) {
-            Some(last) => text.cluster.silent_since(clock(text, last)),
+        let caption = match last.filter(|_| node.is_unreachable) {
+            Some(last) => text.cluster.silent_since(format_time(text, last)),
             None if node.is_unreachable => text.cluster.never_heard(),
             None => text.cluster.answers(),
         };
         NodeRow {
             name: node.name.clone(),
             is_self: node.peer.is_none(),
-            status: Status::new(text, self.history.health(node, self.sample.now.tick)),
-            state: self.shade_of(node.state, node.is_unreachable),
+            status: StatusBadge::new(text, self.history.health(node, self.sample.now.tick)),
+            state: self.state_color(node.state, node.is_unreachable),
             digest: node.state.map(|digest| digest.to_string()[..DIGEST_DIGITS].to_owned()).unwrap_or_default(),
-            stripes: self.stripes(node),
-            said: said.to_string(),
+            stripes: self.timeline_segments(node),
+            said: caption.to_string(),
             lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
             clock: node.clock(),
             round_trip: node.round_trip(text),
-            heard: last.map(|last| ago(text, last, now).to_string()).unwrap_or_default(),
+            heard: last.map(|last| time_ago(text, last, now).to_string()).unwrap_or_default(),
         }
     }
 
-    fn stripes(&self, node: &NodeSample) -> Vec<Stripe> {
+    fn timeline_segments(&self, node: &NodeSample) -> Vec<TimelineSegment> {
         // The picture moves once a second, so that it is not sent more often.
         let now = (self.sample.now.tick.0 / 1000 + 1) * 1000;
         let place = |tick: u64| 100.0 - (now.saturating_sub(tick) as f64 * 100.0 / WINDOW_MS as f64).min(100.0);
-        let spans: Vec<&Span> = self.history.lane(node.id).collect();
+        let spans: Vec<&StatePeriod> = self.history.node_periods(node.id).collect();
         let ends = spans.iter().skip(1).map(|next| place(next.from.0)).chain([100.0]);
-        let stripe = |(at, (span, to)): (usize, (&&Span, f64))| {
+        let stripe = |(at, (span, to)): (usize, (&&StatePeriod, f64))| {
             let from = place(span.from.0);
-            Stripe {
-                state: self.shade_of(span.state, span.is_unreachable),
+            TimelineSegment {
+                state: self.state_color(span.state, span.is_unreachable),
                 from: format!("{from:.2}"),
                 to: format!("{to:.2}"),
                 width: format!("{:.2}", to - from),
@@ -276,24 +276,24 @@ impl OverviewData<'_> {
         spans.iter().zip(ends).enumerate().map(stripe).collect()
     }
 
-    fn latest(&self, lines: Vec<AuditRow>) -> Changes<'_> {
+    fn latest(&self, lines: Vec<AuditRow>) -> ChangesFragment<'_> {
         let nodes = &self.sample.nodes;
-        let held = |written: Wall| {
-            let dots: Vec<bool> = nodes.iter().map(|node| self.history.has(node, written)).collect();
+        let replication = |written: Wall| {
+            let dots: Vec<bool> = nodes.iter().map(|node| self.history.has_changes(node, written)).collect();
             let lacking: Vec<&str> =
                 nodes.iter().zip(&dots).filter(|(_, has)| !**has).map(|(node, _)| &*node.name).collect();
             ReplicationStatus { lacking: lacking.join(", "), dots }
         };
-        let changes = lines.into_iter().map(|line| (held(line.at), line)).collect();
-        Changes { around: self.around, changes, has_peers: nodes.len() > 1 }
+        let changes = lines.into_iter().map(|line| (replication(line.at), line)).collect();
+        ChangesFragment { around: self.around, changes, has_peers: nodes.len() > 1 }
     }
 
     fn own_name(&self) -> &str {
         self.sample.nodes.iter().find(|node| node.peer.is_none()).map_or("", |node| &node.name)
     }
 
-    fn shade_of(&self, state: Option<Digest>, is_old: bool) -> StateColor {
-        StateColor { place: self.history.letter(state), is_old }
+    fn state_color(&self, state: Option<Digest>, is_old: bool) -> StateColor {
+        StateColor { place: self.history.label_index(state), is_old }
     }
 }
 
@@ -311,21 +311,21 @@ impl NodeSample {
 
     pub(super) fn round_trip(&self, text: &Texts) -> String {
         let took = self.peer.as_ref().and_then(|peer| peer.round_trip);
-        took.map(|took| format!("{} ms", text.number(took.as_secs_f64() * 1e3, 1))).unwrap_or_default()
+        took.map(|took| format!("{} ms", text.format_number(took.as_secs_f64() * 1e3, 1))).unwrap_or_default()
     }
 }
 
-fn html(part: &impl Template) -> String {
+fn render_html(part: &impl Template) -> String {
     part.render().unwrap_or_default().trim().to_owned()
 }
 
 /// The time of a day to the second, in the zone of the reader.
-pub(in crate::http::console) fn clock(text: &Texts, at: Wall) -> SafeHtml<'static> {
+pub(in crate::http::console) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'static> {
     SafeHtml::clock(at, &text.cluster.clock(time_of_day(at)))
 }
 
 /// How long ago something was.
-pub(super) fn ago(text: &Texts, at: Wall, now: Wall) -> SafeHtml<'_> {
+pub(super) fn time_ago(text: &Texts, at: Wall, now: Wall) -> SafeHtml<'_> {
     let (text, seconds) = (&text.cluster, now.seconds().saturating_sub(at.seconds()) as usize);
     match seconds {
         0 => text.just_now(),

@@ -6,11 +6,11 @@ use axum::response::Response;
 use super::RenderedSample;
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, MenuItem};
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::render;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/nodes/replication", get(show, Need::VIEW))
+    Routes::new().route("/ui/nodes/replication", get(show, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -21,6 +21,6 @@ struct ReplicationPage<'a> {
 }
 
 async fn show(console: Console) -> Response {
-    let drawn = console.app.monitor.rendered(&console.app, &console.app.text);
-    render(&ReplicationPage { frame: console.frame(MenuItem::Nodes, ""), drawn: &drawn })
+    let rendered = console.app.monitor.render_latest(&console.app, &console.app.text);
+    render(&ReplicationPage { frame: console.frame(MenuItem::Nodes, ""), drawn: &rendered })
 }

@@ -9,13 +9,13 @@ use crate::i18n::{SafeHtml, Texts};
 /// Renders as a badge. The diagram uses the same word, class and icon.
 #[derive(Template)]
 #[template(path = "console/cluster/status.html")]
-pub(super) struct Status {
+pub(super) struct StatusBadge {
     pub(super) health: Health,
     pub(super) word: SafeHtml<'static>,
 }
 
-impl Status {
-    pub(super) fn new(texts: &Texts, health: Health) -> Status {
+impl StatusBadge {
+    pub(super) fn new(texts: &Texts, health: Health) -> StatusBadge {
         let text = &texts.node_status;
         let word = match health {
             Health::Healthy => text.healthy(),
@@ -26,7 +26,7 @@ impl Status {
             Health::Left => text.left(),
             Health::Expelled => text.expelled(),
         };
-        Status { health, word: word.into_owned() }
+        StatusBadge { health, word: word.into_owned() }
     }
 
     /// The CSS class that sets the color.
@@ -52,7 +52,7 @@ impl Status {
 }
 
 /// The status of a node that left or was expelled; `None` for any other node.
-pub(super) fn of_former_member(standing: Standing) -> Option<Health> {
+pub(super) fn for_former_member(standing: Standing) -> Option<Health> {
     match standing {
         Standing::Left => Some(Health::Left),
         Standing::PutOut => Some(Health::Expelled),

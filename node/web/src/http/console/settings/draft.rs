@@ -10,7 +10,7 @@ use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use zeroize::Zeroizing;
 
-use super::form::{Area, Control, Form};
+use super::form::{Area, Control, SettingsForm};
 use crate::http::ApiError;
 use crate::http::console::Console;
 use crate::http::edit_form::FormBaseline;
@@ -38,19 +38,19 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    pub(super) fn of(values: BTreeMap<String, Value>) -> Draft {
+    pub(super) fn from_values(values: BTreeMap<String, Value>) -> Draft {
         Draft { values, ..Draft::default() }
     }
 
     /// Reads a submitted form. Values are validated when they are saved or tested.
-    pub(super) fn read(console: &Console, form: &Form, fields: &FormFields, files: &Files) -> Draft {
+    pub(super) fn read(console: &Console, form: &SettingsForm, fields: &FormFields, files: &Files) -> Draft {
         let text = |name: &str| fields.get(name).unwrap_or_default().trim();
         let mut draft = Draft {
             same_users: fields.get("same_users").map(|_| true),
             test_input: text(TEST_INPUT).to_owned(),
             ..Draft::default()
         };
-        for spec in form.specs() {
+        for spec in form.field_specs() {
             let (key, typed) = (spec.key, text(spec.key));
             let is_removed = fields.get(&format!("{key}-remove")).is_some();
             let value = match spec.control {
@@ -78,7 +78,7 @@ impl Draft {
         draft
     }
 
-    fn read_secret(&mut self, console: &Console, form: &Form, key: &'static str, fields: &FormFields) {
+    fn read_secret(&mut self, console: &Console, form: &SettingsForm, key: &'static str, fields: &FormFields) {
         let (view, app, known) = (console.view(), &console.app, WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
         let purpose = format!("{}#{key}", form.action());
@@ -110,7 +110,7 @@ impl Draft {
                 self.carried.insert(key, encoded);
             }
             Err(problem) => {
-                self.problems.insert(key.to_owned(), console.app.text.say(&problem).into_owned());
+                self.problems.insert(key.to_owned(), console.app.text.localize_text(&problem).into_owned());
             }
         }
     }
@@ -122,8 +122,8 @@ impl Draft {
     }
 
     /// Assigns an error to the field that its message begins with.
-    pub(super) fn refuse(&mut self, console: &Console, form: &Form, error: &ApiError) {
-        let specs = form.specs();
+    pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: &ApiError) {
+        let specs = form.field_specs();
         let field_of = |key: &str| match key {
             "to" if form.area == Area::Mail => Some(TEST_INPUT),
             "user" if form.area == Area::Directory => Some(TEST_INPUT),
@@ -136,7 +136,7 @@ impl Draft {
             self.same_users = Some(false);
             ("same_users", console.app.text.settings.same_users_required().plain())
         } else {
-            (field, console.app.text.say(problem).into_owned())
+            (field, console.app.text.localize_text(problem).into_owned())
         };
         self.problems.insert(field.to_owned(), problem);
     }

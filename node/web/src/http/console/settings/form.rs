@@ -1,4 +1,4 @@
-//! Which fields a settings form has, and in which order.
+//! Defines the fields of each settings form in the console, and their order.
 
 use serde_json::{Value, json};
 use symbolon_api::presets::Preset;
@@ -6,7 +6,7 @@ use symbolon_core::config::Policies;
 use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_server_base::config::options::OptionKind;
 
-use crate::settings::{self, Upload};
+use crate::settings::{self, UploadKind};
 
 /// A tab of the settings.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(super) enum Area {
 }
 
 /// The form of one section.
-pub(super) struct Form {
+pub(super) struct SettingsForm {
     pub(super) area: Area,
     /// The provider's name. For a new provider, it has not been validated.
     pub(super) name: String,
@@ -71,16 +71,16 @@ impl Area {
     }
 }
 
-impl Form {
-    pub(super) fn of(area: Area) -> Form {
-        Form { area, name: String::new(), protocol: String::new(), is_new: false, preset: None }
+impl SettingsForm {
+    pub(super) fn for_area(area: Area) -> SettingsForm {
+        SettingsForm { area, name: String::new(), protocol: String::new(), is_new: false, preset: None }
     }
 
     /// Selects the preset with this name, if it is one for the form's area.
-    pub(super) fn with_preset(self, name: Option<&str>) -> Form {
+    pub(super) fn with_preset(self, name: Option<&str>) -> SettingsForm {
         let section = self.section();
         let preset = name.and_then(Preset::find).filter(|preset| section.starts_with(preset.section));
-        Form { preset, ..self }
+        SettingsForm { preset, ..self }
     }
 
     /// The section's name in the admin API.
@@ -109,7 +109,7 @@ impl Form {
     }
 
     /// The keys that most administrators need. All others are under "Advanced".
-    fn common(&self) -> Vec<&'static str> {
+    fn common_keys(&self) -> Vec<&'static str> {
         let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
             (Area::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
             (Area::Keycloak, _) => return vec!["realms", "base_url"],
@@ -128,15 +128,15 @@ impl Form {
             .concat()
     }
 
-    pub(super) fn specs(&self) -> Vec<FieldSpec> {
-        let Some(section) = self.section_name() else { return policies() };
-        let common = self.common();
-        let applies = |field: &settings::Field| {
+    pub(super) fn field_specs(&self) -> Vec<FieldSpec> {
+        let Some(section) = self.section_name() else { return policy_fields() };
+        let common = self.common_keys();
+        let applies = |field: &settings::SectionField| {
             field.key != "type" && (field.types.is_empty() || field.types.contains(&self.protocol.as_str()))
         };
-        let spec = |field: settings::Field| FieldSpec {
+        let spec = |field: settings::SectionField| FieldSpec {
             key: field.key,
-            control: control(&field),
+            control: control_for(&field),
             default: field.default_value(),
             is_advanced: !common.contains(&field.key),
         };
@@ -146,11 +146,11 @@ impl Form {
     }
 }
 
-fn control(field: &settings::Field) -> Control {
+fn control_for(field: &settings::SectionField) -> Control {
     match (&field.upload, &field.kind) {
         _ if field.is_secret => Control::Secret,
-        (Some(Upload::Pem), _) => Control::Pem,
-        (Some(Upload::Image), _) => Control::Image,
+        (Some(UploadKind::Pem), _) => Control::Pem,
+        (Some(UploadKind::Image), _) => Control::Image,
         (None, OptionKind::Text | OptionKind::Path) => Control::Text,
         (None, OptionKind::Flag) => Control::Checkbox,
         (None, OptionKind::Number { .. }) => Control::Number,
@@ -159,7 +159,7 @@ fn control(field: &settings::Field) -> Control {
     }
 }
 
-fn policies() -> Vec<FieldSpec> {
+fn policy_fields() -> Vec<FieldSpec> {
     let defaults = json!(Policies::default());
     let fields = [
         ("two_factor", Control::Select(&["off", "administrators", "everyone"])),

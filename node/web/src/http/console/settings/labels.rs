@@ -2,11 +2,11 @@
 
 use symbolon_core::state::GeneralSection;
 
-use super::form::{Area, Form};
+use super::form::{Area, SettingsForm};
 use crate::i18n::{SafeHtml, Texts};
 
 /// The title and the introduction of a form.
-pub(super) fn heading<'a>(text: &'a Texts, form: &Form) -> [SafeHtml<'a>; 2] {
+pub(super) fn heading<'a>(text: &'a Texts, form: &SettingsForm) -> [SafeHtml<'a>; 2] {
     let (tabs, provider) = (&text.settings_tabs, &text.settings_provider);
     match form.area {
         Area::Site => [tabs.site(), text.settings_site.lead()],
@@ -26,13 +26,13 @@ pub(super) fn heading<'a>(text: &'a Texts, form: &Form) -> [SafeHtml<'a>; 2] {
 /// The label and the help of a field. A key without texts is its own label.
 pub(super) fn field<'a>(text: &'a Texts, area: Area, key: &str) -> [SafeHtml<'a>; 2] {
     let words = match area {
-        Area::Site => site(text, key),
-        Area::Mail => mail(text, key),
-        Area::Provider => provider(text, key),
-        Area::Directory => directory(text, key),
-        Area::Policies => policies(text, key),
-        Area::Keycloak => keycloak(text, key),
-        Area::General(_) => general(text, key),
+        Area::Site => site_labels(text, key),
+        Area::Mail => mail_labels(text, key),
+        Area::Provider => provider_labels(text, key),
+        Area::Directory => directory_labels(text, key),
+        Area::Policies => policy_labels(text, key),
+        Area::Keycloak => keycloak_labels(text, key),
+        Area::General(_) => general_labels(text, key),
     };
     words.unwrap_or_else(|| [SafeHtml::escape(key), SafeHtml::escape("")])
 }
@@ -47,7 +47,7 @@ pub(super) fn choice<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
     }
 }
 
-fn site<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn site_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_site;
     Some(match key {
         "name" => [text.name(), text.name_help()],
@@ -59,7 +59,7 @@ fn site<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-fn keycloak<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn keycloak_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_keycloak;
     Some(match key {
         "realms" => [text.realms(), text.realms_help()],
@@ -68,7 +68,7 @@ fn keycloak<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-fn mail<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn mail_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_mail;
     Some(match key {
         "server" => [text.server(), text.server_help()],
@@ -86,7 +86,7 @@ fn mail<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-fn directory<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn directory_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_directory;
     Some(match key {
         "urls" => [text.urls(), text.urls_help()],
@@ -115,7 +115,7 @@ fn directory<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-fn provider<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn provider_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_provider;
     Some(match key {
         "title" => [text.title(), text.title_help()],
@@ -142,7 +142,7 @@ fn provider<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-fn policies<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+fn policy_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_policies;
     Some(match key {
         "two_factor" => [text.two_factor(), text.two_factor_help()],
@@ -156,7 +156,7 @@ fn policies<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     })
 }
 
-pub(in crate::http::console) fn general<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+pub(in crate::http::console) fn general_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
     let text = &text.settings_general;
     Some(match key {
         "allow_name_change" => [text.allow_name_change(), text.allow_name_change_help()],

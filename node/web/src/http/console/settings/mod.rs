@@ -19,43 +19,45 @@ use symbolon_core::admin::EditTarget;
 use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View};
 
 use self::draft::Draft;
-use self::form::{Area, Control, Form};
-use self::page::Outcome;
-use super::{Console, parameter};
+use self::form::{Area, Control, SettingsForm};
+use self::page::SubmitOutcome;
+use super::{Console, query_param};
 use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::edit_form::{self, Edit};
-use crate::http::middleware::read::{self, Files, FormFields, Wait};
-use crate::settings::Mode;
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::edit_form::{self, SaveAttempt};
+use crate::http::middleware::read::{self, Files, FormFields, WaitParams};
+use crate::settings::UpdateMode;
 use crate::setup::branding::Logo;
 
 /// A page, or the redirect or error that replaces it.
-type Page = Result<Response, Response>;
+type PageResult = Result<Response, Response>;
 
 pub(super) fn routes() -> Routes {
     let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies, Area::Keycloak];
     let areas = areas.into_iter().chain(GeneralSection::ALL.map(Area::General));
     let routes = areas.fold(Routes::new(), |routes, area| {
-        let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
+        let show = move |console: Console, RawQuery(query): RawQuery| {
+            show_form(console, SettingsForm::for_area(area), query)
+        };
         let submit = move |console: Console, request: Request| async move {
             let upload = read::uploads(request).await;
             let (fields, files) = upload.map_err(|error| unreadable_form(&console, area, error))?;
-            let form = Form::of(area).with_preset(fields.get("preset"));
+            let form = SettingsForm::for_area(area).with_preset(fields.get("preset"));
             submit(&console, &form, &fields, &files).await
         };
-        routes.route(area.path(), get(show, Need::VIEW.fresh()).post(submit, Need::CHANGE))
+        routes.route(area.path(), get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
     });
     routes.merge(providers::routes()).merge(remove::routes())
 }
 
 /// The section that a form edits. That of a new provider is empty.
-fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection, Response> {
+fn stored_section(console: &Console, view: &View, form: &SettingsForm) -> Result<SettingsSection, Response> {
     if form.is_new {
         return Ok(SettingsSection::default());
     }
-    let mut section =
-        admin::settings::section_in(&console.app, view, &form.section()).map_err(IntoResponse::into_response)?;
+    let mut section = admin::settings::section_from_view(&console.app, view, &form.section())
+        .map_err(IntoResponse::into_response)?;
     let is_suspended = form.section_name().is_some_and(|name| view.section(&name).is_some_and(|it| it.is_suspended));
     if is_suspended && section.source == "cluster" {
         // The list is only one side's, and must be entered again.
@@ -66,56 +68,57 @@ fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection
 
 /// The response to a request whose body could not be read. On the site's page, an oversized body is due to a logo.
 fn unreadable_form(console: &Console, area: Area, error: ApiError) -> Response {
-    let form = Form::of(area);
+    let form = SettingsForm::for_area(area);
     if area != Area::Site || error.status != 413 {
         return error.into_response();
     }
-    let Ok(section) = stored(console, &console.view(), &form) else { return error.into_response() };
-    let (mut draft, problem) = (Draft::of(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
-    draft.basis = page::snapshot(&console.app.text, &form, &section).basis();
-    draft.problems.insert("logo".to_owned(), console.app.text.say(&problem).into_owned());
-    (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, Outcome::Refused, ""))
+    let Ok(section) = stored_section(console, &console.view(), &form) else { return error.into_response() };
+    let (mut draft, problem) = (Draft::from_values(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
+    draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
+    draft.problems.insert("logo".to_owned(), console.app.text.localize_text(&problem).into_owned());
+    (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, SubmitOutcome::Refused, ""))
         .into_response()
 }
 
 /// Shows a form. The sign-in is renewed first, because saving requires a recent one.
-async fn show(console: Console, form: Form, query: Option<String>) -> Page {
+async fn show_form(console: Console, form: SettingsForm, query: Option<String>) -> PageResult {
     let query = query.unwrap_or_default();
-    let form = form.with_preset(parameter(&query, "preset").as_deref());
-    let section = stored(&console, &console.view(), &form)?;
-    let mut draft = Draft::of(section.values.clone());
+    let form = form.with_preset(query_param(&query, "preset").as_deref());
+    let section = stored_section(&console, &console.view(), &form)?;
+    let mut draft = Draft::from_values(section.values.clone());
     // The values of a preset count as the user's edits.
-    draft.basis = page::snapshot(&console.app.text, &form, &section).basis();
-    if let Some(Ok(values)) = form.preset.map(|preset| presets::values(preset, &query)) {
+    draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
+    if let Some(Ok(values)) = form.preset.map(|preset| presets::preset_values(preset, &query)) {
         draft.values.extend(values);
     }
-    Ok(page::render(&console, &form, &section, &draft, Outcome::None, &query))
+    Ok(page::render(&console, &form, &section, &draft, SubmitOutcome::None, &query))
 }
 
-async fn submit(console: &Console, form: &Form, fields: &FormFields, files: &Files) -> Page {
+async fn submit(console: &Console, form: &SettingsForm, fields: &FormFields, files: &Files) -> PageResult {
     let object = form.section_name().map_or(EditTarget::Policies, EditTarget::Section);
     let snapshot = |view: &View| {
-        let section = stored(console, view, form).ok().filter(|section| section.source != "file")?;
-        Some(page::snapshot(&console.app.text, form, &section).confirming(secret_destinations(form, fields)))
+        let section = stored_section(console, view, form).ok().filter(|section| section.source != "file")?;
+        Some(page::snapshot(&console.app.text, form, &section).with_dependencies(secret_destinations(form, fields)))
     };
-    let respond = |edit| respond(console, form, files, edit);
+    let respond = |edit| process_form(console, form, files, edit);
     Ok(edit_form::submit(&console.app, fields, object, snapshot, respond).await)
 }
 
 /// The keys that decide where the entered secrets are sent. A secret is meant for the server that the form showed.
-fn secret_destinations(form: &Form, fields: &FormFields) -> Vec<&'static str> {
+fn secret_destinations(form: &SettingsForm, fields: &FormFields) -> Vec<&'static str> {
     let is_entered = |key: &str| fields.get(key).or(fields.get(&format!("{key}-carried"))).is_some();
-    let secrets = form.specs().into_iter().filter(|spec| spec.control == Control::Secret && is_entered(spec.key));
+    let secrets =
+        form.field_specs().into_iter().filter(|spec| spec.control == Control::Secret && is_entered(spec.key));
     secrets.filter_map(|spec| Some(form.section_name()?.secret_binding(spec.key))).flatten().copied().collect()
 }
 
-async fn respond(console: &Console, form: &Form, files: &Files, edit: Arc<Edit>) -> Page {
-    let (section, fields) = (stored(console, &edit.view, form)?, &edit.form);
+async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edit: Arc<SaveAttempt>) -> PageResult {
+    let (section, fields) = (stored_section(console, &edit.view, form)?, &edit.form);
     let mut draft = Draft::read(console, form, fields, files);
     draft.basis = edit.basis.clone();
     if section.source == "file" && fields.get("action") == Some("test") {
         // A read-only form submits no values. It is shown again with those of the file.
-        draft = Draft::of(section.values.clone());
+        draft = Draft::from_values(section.values.clone());
         draft.test_input = fields.get(draft::TEST_INPUT).unwrap_or_default().trim().to_owned();
     }
     // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
@@ -127,19 +130,19 @@ async fn respond(console: &Console, form: &Form, files: &Files, edit: Arc<Edit>)
     }
     let (status, outcome) = if console.require_recent_sign_in().is_err() {
         // A redirect to the sign-in page would discard the input.
-        (StatusCode::FORBIDDEN, Outcome::SignInAgain)
+        (StatusCode::FORBIDDEN, SubmitOutcome::SignInAgain)
     } else if !draft.problems.is_empty() {
-        (StatusCode::BAD_REQUEST, Outcome::Refused)
+        (StatusCode::BAD_REQUEST, SubmitOutcome::Refused)
     } else {
         let result = match fields.get("action") {
-            Some("test") => test(console, form, &section, &draft).await,
+            Some("test") => test_settings(console, form, &section, &draft).await,
             _ => save(console, form, &section, &draft, &edit).await,
         };
         match result {
             Ok(response) => return Ok(response),
             Err(error) => {
-                draft.refuse(console, form, &error);
-                (StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), Outcome::Refused)
+                draft.set_error(console, form, &error);
+                (StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), SubmitOutcome::Refused)
             }
         }
     };
@@ -148,29 +151,36 @@ async fn respond(console: &Console, form: &Form, files: &Files, edit: Arc<Edit>)
 
 async fn save(
     console: &Console,
-    form: &Form,
+    form: &SettingsForm,
     section: &SettingsSection,
     draft: &Draft,
-    edit: &Edit,
+    edit: &SaveAttempt,
 ) -> Result<Response, ApiError> {
     let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
     let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
     if edit.form.get(edit_form::FIELD).is_some() {
         // A control cannot represent every value: an empty list, for example, would be saved as the default.
-        let unchanged = page::snapshot(&console.app.text, form, section).unchanged(&edit.form);
+        let unchanged = page::snapshot(&console.app.text, form, section).unchanged_fields(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
-    let (name, wait) = (form.section(), Wait::default().or_page_default());
+    let (name, wait) = (form.section(), WaitParams::default().or_page_default());
     let save = |precondition| {
-        admin::settings::save(&console.app, admin.with_precondition(precondition), &name, &body, Mode::Patch, &wait)
+        admin::settings::save(
+            &console.app,
+            admin.with_precondition(precondition),
+            &name,
+            &body,
+            UpdateMode::Patch,
+            &wait,
+        )
     };
     let (_, receipt) = edit.commit(save).await?;
-    Ok(console.done(form.area.path(), "saved", &receipt))
+    Ok(console.redirect_done(form.area.path(), "saved", &receipt))
 }
 
-async fn test(
+async fn test_settings(
     console: &Console,
-    form: &Form,
+    form: &SettingsForm,
     section: &SettingsSection,
     draft: &Draft,
 ) -> Result<Response, ApiError> {
@@ -179,6 +189,6 @@ async fn test(
     // Without values, each node tests the section that is in effect there.
     let values = if section.source == "file" { Default::default() } else { draft.changes() };
     let body = SettingsTestBody { values, to: input(Area::Mail), user: input(Area::Directory) };
-    let result = admin::settings_test::test(&console.app, admin, &form.section(), body).await?;
-    Ok(page::render(console, form, section, draft, Outcome::Tested(result), ""))
+    let result = admin::settings_test::test_section(&console.app, admin, &form.section(), body).await?;
+    Ok(page::render(console, form, section, draft, SubmitOutcome::Tested(result), ""))
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
 
 use super::draft::{Draft, TEST_INPUT};
-use super::form::{Area, Control, FieldSpec, Form};
+use super::form::{Area, Control, FieldSpec, SettingsForm};
 use super::presets::{self, PresetCard};
 use super::{labels, providers};
 use crate::http::console::Console;
@@ -16,7 +16,7 @@ use crate::http::pages::response;
 use crate::i18n::{SafeHtml, Texts};
 
 /// Why a form is shown again.
-pub(super) enum Outcome {
+pub(super) enum SubmitOutcome {
     None,
     Refused,
     SignInAgain,
@@ -27,9 +27,9 @@ pub(super) enum Outcome {
 #[template(path = "console/settings/form.html")]
 struct FormPage<'a> {
     frame: Frame,
-    form: &'a Form,
+    form: &'a SettingsForm,
     draft: &'a Draft,
-    outcome: Outcome,
+    outcome: SubmitOutcome,
     title: SafeHtml<'a>,
     lead: SafeHtml<'a>,
     warnings: Vec<SafeHtml<'a>>,
@@ -40,16 +40,16 @@ struct FormPage<'a> {
     hints: Vec<SafeHtml<'a>>,
     /// A provider's redirect URI, up to its name.
     redirect_base: String,
-    common: Vec<Input<'a>>,
-    advanced: Vec<Input<'a>>,
-    same_users: Option<Input<'a>>,
-    test_input: Option<Input<'a>>,
+    common: Vec<FormInput<'a>>,
+    advanced: Vec<FormInput<'a>>,
+    same_users: Option<FormInput<'a>>,
+    test_input: Option<FormInput<'a>>,
 }
 
 /// A control with its label, and with its help or error.
 #[derive(Template)]
 #[template(path = "console/settings/input.html")]
-struct Input<'a> {
+struct FormInput<'a> {
     text: &'a Texts,
     key: &'a str,
     control: Control,
@@ -63,17 +63,17 @@ struct Input<'a> {
     carried: Option<&'a String>,
 }
 
-impl<'a> Input<'a> {
+impl<'a> FormInput<'a> {
     fn new(
         text: &'a Texts,
         draft: &'a Draft,
         key: &'a str,
         [label, help]: [SafeHtml<'a>; 2],
         value: String,
-    ) -> Input<'a> {
+    ) -> FormInput<'a> {
         let (problem, carried) = (draft.problems.get(key), draft.carried.get(key));
         let is_removed = draft.values.get(key).is_some_and(Value::is_null);
-        Input {
+        FormInput {
             text,
             key,
             control: Control::Text,
@@ -125,7 +125,7 @@ impl FormPage<'_> {
     }
 
     fn details(&self, node: &NodeTestResult) -> Vec<SafeHtml<'static>> {
-        node.detail.lines().map(|line| SafeHtml::with_code(&self.frame.text.say(line))).collect()
+        node.detail.lines().map(|line| SafeHtml::with_code(&self.frame.text.localize_text(line))).collect()
     }
 }
 
@@ -140,8 +140,8 @@ fn display_value(value: &Value) -> String {
 }
 
 /// The stored values of a form's fields. Secrets and images are sent only when they are changed.
-pub(super) fn snapshot(text: &Texts, form: &Form, section: &SettingsSection) -> Snapshot {
-    form.specs().iter().fold(Snapshot::default().filtering(["allowed_groups"]), |all, spec| {
+pub(super) fn snapshot(text: &Texts, form: &SettingsForm, section: &SettingsSection) -> Snapshot {
+    form.field_specs().iter().fold(Snapshot::default().with_filter_lists(["allowed_groups"]), |all, spec| {
         let kind = match spec.control {
             Control::Secret | Control::Image => return all,
             Control::Checkbox => FieldKind::Checkbox,
@@ -150,16 +150,16 @@ pub(super) fn snapshot(text: &Texts, form: &Form, section: &SettingsSection) -> 
         };
         let [label, _] = labels::field(text, form.area, spec.key);
         all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
-            .labeled(label)
+            .with_label(label)
     })
 }
 
 pub(super) fn render(
     console: &Console,
-    form: &Form,
+    form: &SettingsForm,
     section: &SettingsSection,
     draft: &Draft,
-    outcome: Outcome,
+    outcome: SubmitOutcome,
     query: &str,
 ) -> Response {
     let (text, frame) = (&*console.app.text, console.frame(MenuItem::Settings, query));
@@ -171,14 +171,14 @@ pub(super) fn render(
         let is_stored = section.secrets.contains(spec.key)
             || spec.control == Control::Image && section.values.contains_key(spec.key);
         let words = labels::field(text, form.area, spec.key);
-        Input { control: spec.control, is_stored, ..Input::new(text, draft, spec.key, words, value) }
+        FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, words, value) }
     };
-    let (specs, own) = (form.specs(), &text.settings);
+    let (specs, own) = (form.field_specs(), &text.settings);
     let name = [text.settings_provider.name(), text.settings_provider.name_help()];
-    let name = form.is_new.then(|| Input::new(text, draft, "name", name, form.name.clone()));
-    let same_users = draft.same_users.map(|is_checked| Input {
+    let name = form.is_new.then(|| FormInput::new(text, draft, "name", name, form.name.clone()));
+    let same_users = draft.same_users.map(|is_checked| FormInput {
         control: Control::Checkbox,
-        ..Input::new(
+        ..FormInput::new(
             text,
             draft,
             "same_users",
@@ -197,15 +197,15 @@ pub(super) fn render(
     let hints = form.preset.filter(|_| is_preset_applied).map_or(&[][..], |preset| preset.hints);
     let [title, lead] = labels::heading(text, form);
     response::render(&FormPage {
-        presets: if is_preset_applied || !matches!(outcome, Outcome::None) { Vec::new() } else { presets },
-        hints: hints.iter().map(|hint| SafeHtml::with_code(&text.say(hint))).collect(),
-        warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.say(warning))).collect(),
+        presets: if is_preset_applied || !matches!(outcome, SubmitOutcome::None) { Vec::new() } else { presets },
+        hints: hints.iter().map(|hint| SafeHtml::with_code(&text.localize_text(hint))).collect(),
+        warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.localize_text(warning))).collect(),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster" && matches!(form.area, Area::Mail | Area::Directory | Area::Provider),
         redirect_base: providers::redirect_base(console),
         common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
         advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
-        test_input: test_input.map(|words| Input::new(text, draft, TEST_INPUT, words, draft.test_input.clone())),
+        test_input: test_input.map(|words| FormInput::new(text, draft, TEST_INPUT, words, draft.test_input.clone())),
         same_users,
         frame,
         form,

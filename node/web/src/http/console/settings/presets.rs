@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use symbolon_api::presets::{PRESETS, Preset};
 
-use crate::http::console::parameter;
+use crate::http::console::query_param;
 use crate::i18n::{SafeHtml, Texts};
 
 /// A preset with its input field, if it has one.
@@ -17,15 +17,15 @@ pub(super) struct PresetCard<'a> {
 }
 
 /// The values of a preset for the parameter in a query string.
-pub(super) fn values(preset: &Preset, query: &str) -> Result<BTreeMap<String, Value>, String> {
-    preset.values(&parameter(query, "parameter").unwrap_or_default())
+pub(super) fn preset_values(preset: &Preset, query: &str) -> Result<BTreeMap<String, Value>, String> {
+    preset.values(&query_param(query, "parameter").unwrap_or_default())
 }
 
 /// The presets of a section. The one that the query string selects shows its input and its error.
 pub(super) fn cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<PresetCard<'a>> {
     let card = |preset: &'static Preset| {
-        let query = Some(query).filter(|query| parameter(query, "preset").as_deref() == Some(preset.name));
-        let problem = query.and_then(|query| values(preset, query).err()).unwrap_or_default();
+        let query = Some(query).filter(|query| query_param(query, "preset").as_deref() == Some(preset.name));
+        let problem = query.and_then(|query| preset_values(preset, query).err()).unwrap_or_default();
         let label = match preset.parameter.map(|parameter| parameter.name) {
             Some("tenant") => text.settings_provider.tenant(),
             Some("organization") => text.settings_provider.organization(),
@@ -34,8 +34,11 @@ pub(super) fn cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<Pres
         PresetCard {
             preset,
             label,
-            value: query.and_then(|query| parameter(query, "parameter")).unwrap_or_default(),
-            problem: problem.split_once(": ").map(|(_, problem)| text.say(problem).into_owned()).unwrap_or_default(),
+            value: query.and_then(|query| query_param(query, "parameter")).unwrap_or_default(),
+            problem: problem
+                .split_once(": ")
+                .map(|(_, problem)| text.localize_text(problem).into_owned())
+                .unwrap_or_default(),
         }
     };
     PRESETS.iter().filter(|preset| preset.section == section).map(card).collect()

@@ -11,21 +11,24 @@ use symbolon_api::settings::SettingsSection;
 use symbolon_core::state::SectionName;
 
 use super::draft::Draft;
-use super::form::{Area, Form};
-use super::page::{self, Outcome};
+use super::form::{Area, SettingsForm};
+use super::page::{self, SubmitOutcome};
 use super::presets::{self, PresetCard};
-use super::{Page, stored};
+use super::{PageResult, stored_section};
 use crate::http::admin;
 use crate::http::console::frame::{Frame, MenuItem};
-use crate::http::console::routing::{Need, Routes, get};
-use crate::http::console::{Console, parameter};
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::console::{Console, query_param};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::render;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/settings/providers", get(list, Need::VIEW).post(add, Need::CHANGE))
-        .route("/ui/settings/providers/{name}", get(show, Need::VIEW.fresh()).post(edit, Need::CHANGE))
+        .route("/ui/settings/providers", get(list, Requirement::VIEW).post(add_provider, Requirement::CHANGE))
+        .route(
+            "/ui/settings/providers/{name}",
+            get(show, Requirement::VIEW.with_fresh_sign_in()).post(edit_provider, Requirement::CHANGE),
+        )
 }
 
 #[derive(Template)]
@@ -50,7 +53,7 @@ pub(super) fn redirect_base(console: &Console) -> String {
 }
 
 /// Why a new provider cannot have its name. Saving under an existing name would change that provider.
-pub(super) fn name_problem(console: &Console, form: &Form) -> Option<String> {
+pub(super) fn name_problem(console: &Console, form: &SettingsForm) -> Option<String> {
     let text = &console.app.text.settings_provider;
     match (form.is_new, SectionName::parse(&form.section())) {
         (false, _) => None,
@@ -61,39 +64,51 @@ pub(super) fn name_problem(console: &Console, form: &Form) -> Option<String> {
     }
 }
 
-fn protocol_of(values: &BTreeMap<String, Value>) -> &str {
+fn provider_protocol(values: &BTreeMap<String, Value>) -> &str {
     values.get("type").and_then(Value::as_str).unwrap_or("oidc")
 }
 
-fn new_form(name: &str, protocol: &str, preset: Option<&str>) -> Form {
+fn new_form(name: &str, protocol: &str, preset: Option<&str>) -> SettingsForm {
     let protocol = if ["oauth2", "github"].contains(&protocol) { protocol } else { "oidc" };
-    Form { name: name.trim().into(), protocol: protocol.into(), is_new: true, ..Form::of(Area::Provider) }
-        .with_preset(preset)
+    SettingsForm {
+        name: name.trim().into(),
+        protocol: protocol.into(),
+        is_new: true,
+        ..SettingsForm::for_area(Area::Provider)
+    }
+    .with_preset(preset)
 }
 
 /// Lists the providers, or shows the form for a new one if the query string selects a preset or a type.
-async fn list(console: Console, RawQuery(query): RawQuery) -> Page {
+async fn list(console: Console, RawQuery(query): RawQuery) -> PageResult {
     let query = query.unwrap_or_default();
-    let preset = parameter(&query, "preset").and_then(|name| Preset::find(&name));
+    let preset = query_param(&query, "preset").and_then(|name| Preset::find(&name));
     let chosen = match preset.filter(|preset| preset.section == "upstream") {
-        Some(preset) => presets::values(preset, &query)
+        Some(preset) => presets::preset_values(preset, &query)
             .ok()
-            .map(|values| (new_form(preset.name, protocol_of(&values), Some(preset.name)), values)),
-        None => parameter(&query, "type").map(|protocol| (new_form("sso", &protocol, None), BTreeMap::new())),
+            .map(|values| (new_form(preset.name, provider_protocol(&values), Some(preset.name)), values)),
+        None => query_param(&query, "type").map(|protocol| (new_form("sso", &protocol, None), BTreeMap::new())),
     };
     if let Some((form, values)) = chosen {
         console.require_recent_sign_in()?;
-        return Ok(page::render(&console, &form, &SettingsSection::default(), &Draft::of(values), Outcome::None, ""));
+        return Ok(page::render(
+            &console,
+            &form,
+            &SettingsSection::default(),
+            &Draft::from_values(values),
+            SubmitOutcome::None,
+            "",
+        ));
     }
     let sections = admin::settings::sections(&console.app);
     Ok(render(&ListPage {
         frame: console.frame(MenuItem::Settings, &query),
-        providers: sections.iter().filter_map(row).collect(),
+        providers: sections.iter().filter_map(provider_row).collect(),
         presets: presets::cards(&console.app.text, "upstream", &query),
     }))
 }
 
-fn row(section: &SettingsSection) -> Option<ProviderRow<'_>> {
+fn provider_row(section: &SettingsSection) -> Option<ProviderRow<'_>> {
     let name = section.section.strip_prefix("upstream.")?;
     let text = |key: &str| section.values.get(key).and_then(Value::as_str);
     Some(ProviderRow {
@@ -105,7 +120,7 @@ fn row(section: &SettingsSection) -> Option<ProviderRow<'_>> {
     })
 }
 
-async fn add(console: Console, request: Request) -> Page {
+async fn add_provider(console: Console, request: Request) -> PageResult {
     let fields = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let text = |name| fields.get(name).unwrap_or_default();
     super::submit(&console, &new_form(text("name"), text("type"), fields.get("preset")), &fields, &read::Files::new())
@@ -113,19 +128,22 @@ async fn add(console: Console, request: Request) -> Page {
 }
 
 /// The form of an existing provider.
-pub(super) fn existing(console: &Console, name: String) -> Result<Form, Response> {
-    let form = Form { name, ..Form::of(Area::Provider) };
-    Ok(Form { protocol: protocol_of(&stored(console, &console.view(), &form)?.values).to_owned(), ..form })
+pub(super) fn existing_form(console: &Console, name: String) -> Result<SettingsForm, Response> {
+    let form = SettingsForm { name, ..SettingsForm::for_area(Area::Provider) };
+    Ok(SettingsForm {
+        protocol: provider_protocol(&stored_section(console, &console.view(), &form)?.values).to_owned(),
+        ..form
+    })
 }
 
-async fn show(console: Console, PathParams(name): PathParams) -> Page {
-    let form = existing(&console, name)?;
-    super::show(console, form, None).await
+async fn show(console: Console, PathParams(name): PathParams) -> PageResult {
+    let form = existing_form(&console, name)?;
+    super::show_form(console, form, None).await
 }
 
-async fn edit(console: Console, PathParams(name): PathParams, request: Request) -> Page {
+async fn edit_provider(console: Console, PathParams(name): PathParams, request: Request) -> PageResult {
     let fields = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let form =
-        existing(&console, name).map_err(|missing| console.require_recent_sign_in().err().unwrap_or(missing))?;
+        existing_form(&console, name).map_err(|missing| console.require_recent_sign_in().err().unwrap_or(missing))?;
     super::submit(&console, &form, &fields, &read::Files::new()).await
 }

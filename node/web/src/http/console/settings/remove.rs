@@ -3,54 +3,58 @@
 use axum::response::IntoResponse;
 use hyper::Method;
 
-use super::form::{Area, Form};
-use super::{Page, providers};
+use super::form::{Area, SettingsForm};
+use super::{PageResult, providers};
 use crate::http::admin::{self, Admin};
 use crate::http::console::Console;
 use crate::http::console::confirmation::ConfirmActionPage;
 use crate::http::console::frame::MenuItem;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::FormBaseline;
-use crate::http::middleware::read::{PathParams, Wait};
+use crate::http::middleware::read::{PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 
 pub(super) fn routes() -> Routes {
     let section = |area| {
-        let handler = move |console: Console, method: Method| remove(console, method, Form::of(area));
-        get(handler, Need::VIEW.fresh()).post(handler, Need::CHANGE.fresh())
+        let handler = move |console: Console, method: Method| remove(console, method, SettingsForm::for_area(area));
+        get(handler, Requirement::VIEW.with_fresh_sign_in()).post(handler, Requirement::CHANGE.with_fresh_sign_in())
     };
     Routes::new()
         .route("/ui/settings/mail/remove", section(Area::Mail))
         .route("/ui/settings/directory/remove", section(Area::Directory))
         .route(
             "/ui/settings/providers/{name}/remove",
-            get(provider, Need::VIEW.fresh()).post(provider, Need::CHANGE.fresh()),
+            get(remove_provider, Requirement::VIEW.with_fresh_sign_in())
+                .post(remove_provider, Requirement::CHANGE.with_fresh_sign_in()),
         )
 }
 
-async fn provider(console: Console, method: Method, PathParams(name): PathParams) -> Page {
-    let form = providers::existing(&console, name)?;
+async fn remove_provider(console: Console, method: Method, PathParams(name): PathParams) -> PageResult {
+    let form = providers::existing_form(&console, name)?;
     remove(console, method, form).await
 }
 
-async fn remove(console: Console, method: Method, form: Form) -> Page {
+async fn remove(console: Console, method: Method, form: SettingsForm) -> PageResult {
     if method != Method::POST {
-        return Ok(render(&question(&console, &form, String::new())));
+        return Ok(render(&confirmation_page(&console, &form, String::new())));
     }
     let admin =
         Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
     Ok(
-        match admin::settings::remove(&console.app, admin, &form.section(), &Wait::default().or_page_default()).await
+        match admin::settings::remove(&console.app, admin, &form.section(), &WaitParams::default().or_page_default())
+            .await
         {
-            Ok(receipt) => console.done(form.area.path(), "deleted", &receipt),
-            Err(error) => {
-                reject_form(&question(&console, &form, console.app.text.localize(&error.reason).into_owned()))
-            }
+            Ok(receipt) => console.redirect_done(form.area.path(), "deleted", &receipt),
+            Err(error) => reject_form(&confirmation_page(
+                &console,
+                &form,
+                console.app.text.localize(&error.reason).into_owned(),
+            )),
         },
     )
 }
 
-fn question<'a>(console: &'a Console, form: &Form, problem: String) -> ConfirmActionPage<'a> {
+fn confirmation_page<'a>(console: &'a Console, form: &SettingsForm, problem: String) -> ConfirmActionPage<'a> {
     let (text, frame) = (&console.app.text, console.frame(MenuItem::Settings, ""));
     let (headline, effect) = match form.area {
         Area::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),

@@ -13,14 +13,14 @@ use symbolon_core::state::{AppSessionEnd, View};
 use super::super::Console;
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::MenuItem;
-use super::{display_name, exposure_warning, offboarding, page_of, user_not_found, user_path};
+use super::{display_name, exposure_warning, offboarding, user_not_found, user_page_path, user_path};
 use crate::http::admin::Admin;
-use crate::http::edit_form::{self, Edit, Snapshot};
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::edit_form::{self, SaveAttempt, Snapshot};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
 
-/// The most apps that a confirmation names.
+/// The maximum number of apps that a confirmation names.
 const MAX_NAMED_APPS: usize = 10;
 
 /// An action that an administrator can apply to a user with one button.
@@ -34,7 +34,7 @@ enum UserAction {
     ResetFactors,
     MakeAdministrator,
     MakeHelper,
-    /// Removes the person from the administrators' group.
+    /// Removes the user from the administrators' group.
     Demote,
 }
 
@@ -76,7 +76,7 @@ impl UserAction {
     }
 
     /// The texts of the confirmation: headline, consequences, whether they can be undone, and the button.
-    fn texts<'a>(
+    fn confirmation_texts<'a>(
         self,
         console: &'a Console,
         view: &View,
@@ -148,7 +148,7 @@ impl UserAction {
         if self == UserAction::CancelOffboarding {
             return offboarding::snapshot(view, user);
         }
-        Snapshot::of_user(view, user).assuming("exposed", self.accepts_exposure(view, user))
+        Snapshot::of_user(view, user).with_assumption("exposed", self.accepts_exposure(view, user))
     }
 
     /// Whether the action would end an administrator's access.
@@ -166,7 +166,7 @@ pub(super) fn last_administrator_warning<'a>(console: &'a Console, view: &View, 
 pub(super) fn sign_out_effects<'a>(console: &'a Console, view: &View, user: &str) -> Vec<SafeHtml<'a>> {
     let (text, mut apps) = (&console.app.text, view.apps_to_clean_up(user));
     apps.retain(|app| {
-        matches!(AppSessionEnd::of(app.client), AppSessionEnd::NotNotified | AppSessionEnd::TokenExpiry)
+        matches!(AppSessionEnd::for_client(app.client), AppSessionEnd::NotNotified | AppSessionEnd::TokenExpiry)
     });
     let names = SafeHtml::join(apps.iter().take(MAX_NAMED_APPS).map(|app| SafeHtml::escape(&app.client.name)), ", ");
     let more = (apps.len() > MAX_NAMED_APPS).then(|| text.people.more_groups(apps.len() - MAX_NAMED_APPS));
@@ -174,12 +174,17 @@ pub(super) fn sign_out_effects<'a>(console: &'a Console, view: &View, user: &str
     [text.person_questions.out()].into_iter().chain((!apps.is_empty()).then_some(kept)).collect()
 }
 
-fn page(console: &Console, user: &str, action: UserAction, problem: String) -> Result<impl Template, Response> {
+fn confirmation_page(
+    console: &Console,
+    user: &str,
+    action: UserAction,
+    problem: String,
+) -> Result<impl Template, Response> {
     let view = console.view();
     if view.user(user).is_none() {
         return Err(user_not_found(user));
     }
-    let (headline, mut points, last, button) = action.texts(console, &view, user);
+    let (headline, mut points, last, button) = action.confirmation_texts(console, &view, user);
     if matches!(action, UserAction::Disable | UserAction::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
@@ -191,7 +196,7 @@ fn page(console: &Console, user: &str, action: UserAction, problem: String) -> R
     let name = ACTIONS.iter().find(|(_, known)| *known == action).map_or("", |(name, _)| name);
     let site = console.app.site();
     Ok(ConfirmActionPage {
-        basis: action.snapshot(&view, user).basis(),
+        basis: action.snapshot(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline,
         warning: action.accepts_exposure(&view, user).then(|| exposure_warning(console, &view, user)),
@@ -200,18 +205,18 @@ fn page(console: &Console, user: &str, action: UserAction, problem: String) -> R
         button,
         is_final: matches!(action, UserAction::Delete | UserAction::EndSessions | UserAction::ResetFactors),
         address: site.at(&format!("{}/{name}", user_path(user))),
-        back: site.at(&page_of(user)),
+        back: site.at(&user_page_path(user)),
         problem,
     })
 }
 
-pub(super) async fn confirm(
+pub(super) async fn show_confirmation(
     console: Console,
     PathParams((name, action)): PathParams<(String, String)>,
 ) -> Result<Response, Response> {
     let Some(action) = UserAction::read(&action) else { return Err(user_not_found(&name)) };
     action.check_recent_sign_in(&console, &name)?;
-    Ok(render(&page(&console, &name, action, String::new())?))
+    Ok(render(&confirmation_page(&console, &name, action, String::new())?))
 }
 
 pub(super) async fn submit(
@@ -226,9 +231,14 @@ pub(super) async fn submit(
     Ok(edit_form::submit(&console.app, &form, object, |view| Some(action.snapshot(view, &name)), save).await)
 }
 
-async fn save(console: &Console, name: &str, action: UserAction, edit: Arc<Edit>) -> Result<Response, Response> {
-    let (wait, user) = (Wait::from_form(edit.form.get("wait")).or_brief(), name.to_owned());
-    let admin = Admin::of(&console.session);
+async fn save(
+    console: &Console,
+    name: &str,
+    action: UserAction,
+    edit: Arc<SaveAttempt>,
+) -> Result<Response, Response> {
+    let (wait, user) = (WaitParams::from_form(edit.form.get("wait")).or_brief(), name.to_owned());
+    let admin = Admin::from_session(&console.session);
     let membership =
         |belongs| SetMembership { user: name.to_owned(), group: action.group(&edit.view).to_owned(), belongs };
     let done = match action {
@@ -253,11 +263,11 @@ async fn save(console: &Console, name: &str, action: UserAction, edit: Arc<Edit>
         console.app.notify_user_logout(name);
     }
     Ok(match done {
-        Ok(((), receipt)) if action == UserAction::Delete => console.done("/ui/people", "deleted", &receipt),
-        Ok(((), receipt)) => console.done(&page_of(name), "saved", &receipt),
+        Ok(((), receipt)) if action == UserAction::Delete => console.redirect_done("/ui/people", "deleted", &receipt),
+        Ok(((), receipt)) => console.redirect_done(&user_page_path(name), "saved", &receipt),
         Err(_) if edit.basis.has_conflicts() && action.accepts_exposure(&edit.view, name) => {
-            reject_form(&page(console, name, action, console.app.text.person.newly_exposed().plain())?)
+            reject_form(&confirmation_page(console, name, action, console.app.text.person.newly_exposed().plain())?)
         }
-        Err(error) => reject_form(&page(console, name, action, error.message)?),
+        Err(error) => reject_form(&confirmation_page(console, name, action, error.message)?),
     })
 }

@@ -15,16 +15,16 @@ use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::{Group, View};
 
 use super::super::Console;
-use super::export::{self, download, users_csv};
+use super::export::{self, download_response, users_csv};
 use super::filter::UserListFilter;
-use super::import::{open, seal};
+use super::import::{encrypt_form_state, open};
 use super::{bulk_pages, list};
 use crate::http::ApiError;
 use crate::http::admin::Admin;
-use crate::http::admin::bulk::{perform, reason, summary};
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::sign_in_pages::sign_in_for;
-use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::see_other;
 
 pub(super) const PAGE: &str = "/ui/bulk";
@@ -32,19 +32,19 @@ pub(super) const PAGE: &str = "/ui/bulk";
 pub(super) const MAX_JOB_USERS: usize = 1000;
 const MAX_FORM_BYTES: usize = 4 << 20;
 /// A request starts no further user after this time.
-const STEP: Duration = Duration::from_secs(3);
+const TIME_SLICE: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(leave, Need::VIEW).post(submit, Need::CHANGE))
-        .route("/ui/bulk/export", get(export::export, Need::VIEW))
+        .route(PAGE, get(leave_interrupted_job, Requirement::VIEW).post(submit, Requirement::CHANGE))
+        .route("/ui/bulk/export", get(export::export, Requirement::VIEW))
 }
 
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Job {
+pub(super) struct BulkJob {
     /// The name of the action, or `update` for a file.
     pub(super) action: String,
-    pub(super) items: Vec<Item>,
+    pub(super) items: Vec<JobItem>,
     /// The number of users that the same file created.
     pub(super) created: usize,
     /// The invitations to offer afterwards.
@@ -53,13 +53,13 @@ pub(super) struct Job {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Item {
+pub(super) struct JobItem {
     pub(super) request: BulkRequest,
     /// Its outcome is empty before the first attempt.
     pub(super) result: BulkResult,
 }
 
-impl Item {
+impl JobItem {
     pub(super) fn is_deferred(&self) -> bool {
         self.result.outcome == "deferred"
     }
@@ -69,14 +69,14 @@ impl Item {
     }
 }
 
-impl Job {
-    pub(super) fn new(action: &str, requests: impl IntoIterator<Item = BulkRequest>) -> Job {
-        let items = requests.into_iter().map(|request| Item { request, result: BulkResult::default() }).collect();
-        Job { action: action.to_owned(), items, ..Job::default() }
+impl BulkJob {
+    pub(super) fn new(action: &str, requests: impl IntoIterator<Item = BulkRequest>) -> BulkJob {
+        let items = requests.into_iter().map(|request| JobItem { request, result: BulkResult::default() }).collect();
+        BulkJob { action: action.to_owned(), items, ..BulkJob::default() }
     }
 
-    pub(super) fn seal(&self, console: &Console) -> Result<String, ApiError> {
-        seal(console, PAGE, self)
+    pub(super) fn encrypt(&self, console: &Console) -> Result<String, ApiError> {
+        encrypt_form_state(console, PAGE, self)
     }
 
     /// Works on the waiting users until the time is up or the mail server defers a message, and shows the progress.
@@ -87,27 +87,33 @@ impl Job {
                 continue;
             }
             let was_deferred = item.is_deferred();
-            item.result =
-                match perform(&console.app, Admin::of(&console.session), &item.request, Wait::default()).await {
-                    Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
-                        BulkResult::new("failed", &result.detail)
-                    }
-                    Ok((result, receipt)) => {
-                        self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
-                        result
-                    }
-                    Err(error) => BulkResult::new("failed", &reason(&error.message)),
-                };
-            if item.is_deferred() || started.elapsed() >= STEP {
+            item.result = match apply_action(
+                &console.app,
+                Admin::from_session(&console.session),
+                &item.request,
+                WaitParams::default(),
+            )
+            .await
+            {
+                Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
+                    BulkResult::new("failed", &result.detail)
+                }
+                Ok((result, receipt)) => {
+                    self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
+                    result
+                }
+                Err(error) => BulkResult::new("failed", &strip_error_prefix(&error.message)),
+            };
+            if item.is_deferred() || started.elapsed() >= TIME_SLICE {
                 break;
             }
         }
-        bulk_pages::progress(console, &self)
+        bulk_pages::render_progress(console, &self)
     }
 }
 
 /// The invitations for those of these users who are enabled, but cannot sign in.
-pub(super) fn invitations(console: &Console, names: &[String]) -> Vec<BulkRequest> {
+pub(super) fn invitation_requests(console: &Console, names: &[String]) -> Vec<BulkRequest> {
     let (view, now) = (console.view(), console.app.now());
     let invitation = |typed: &String| {
         let name = view.find_user(typed).filter(|name| UserStatus::NotSetUp.matches(&view, name, now))?;
@@ -123,13 +129,13 @@ pub(super) fn checkbox_value(view: &View, name: &str) -> String {
 }
 
 /// A browser arrives here if its session ended during a job.
-async fn leave(console: Console) -> Response {
+async fn leave_interrupted_job(console: Console) -> Response {
     see_other(&console.app.site().at("/ui/people?again=1"))
 }
 
 async fn submit(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = FormFields::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?)?;
-    let job: Option<Job> = form.get("job").and_then(|sealed| open(&console, PAGE, sealed));
+    let job: Option<BulkJob> = form.get("job").and_then(|sealed| open(&console, PAGE, sealed));
     let action = job.as_ref().map_or(form.get("action").unwrap_or_default(), |job| job.action.as_str());
     let filter = form.get("filter").unwrap_or_default();
     // As for one user, links and email addresses require a recent sign-in.
@@ -139,26 +145,26 @@ async fn submit(console: Console, request: Request) -> Result<Response, ApiError
     match job {
         Some(job) if form.get("download").is_some() => Ok(bulk_pages::results_file(&console, &job)),
         Some(mut job) => {
-            let is_retried = |item: &&mut Item| form.get("retry").is_some() && item.result.outcome == "failed";
+            let is_retried = |item: &&mut JobItem| form.get("retry").is_some() && item.result.outcome == "failed";
             job.items.iter_mut().filter(is_retried).for_each(|item| item.result = BulkResult::default());
             job.advance(&console).await
         }
-        None if form.get("job").is_some() => Ok(leave(console).await),
+        None if form.get("job").is_some() => Ok(leave_interrupted_job(console).await),
         None if form.get("action") == Some("export") && form.get("all").is_some() => {
             export::export(console, RawQuery(Some(filter.to_owned()))).await
         }
-        None => match prepare(&console, &form).await {
-            Err(error) if error.status == 400 => Ok(list::refused(&console, &form, error.message).await),
+        None => match prepare_job(&console, &form).await {
+            Err(error) if error.status == 400 => Ok(list::show_bulk_error(&console, &form, error.message).await),
             other => Ok(other.into_response()),
         },
     }
 }
 
 /// Responds to the form of the user list with a confirmation page, or with an export.
-async fn prepare(console: &Console, form: &FormFields) -> Result<Response, ApiError> {
+async fn prepare_job(console: &Console, form: &FormFields) -> Result<Response, ApiError> {
     let (view, now, text) = (Arc::clone(&console.view()), console.app.now(), &console.app.text.bulk);
     let invalid = |problem: String| ApiError::new(400, "invalid", problem);
-    let selection = selection(console, &view, form).await?;
+    let selection = selected_users(console, &view, form).await?;
     if selection.len() > MAX_JOB_USERS {
         return Err(invalid(text.too_many(MAX_JOB_USERS).plain()));
     }
@@ -169,25 +175,25 @@ async fn prepare(console: &Console, form: &FormFields) -> Result<Response, ApiEr
         return Err(invalid(text.no_group().plain()));
     }
     if action == "export" {
-        let users = Vec::from_iter(users.iter().filter_map(|(_, name)| summary(&view, name, now)));
-        return Ok(download(console, "users", users_csv(&users, &console.app.text.language).into()));
+        let users = Vec::from_iter(users.iter().filter_map(|(_, name)| user_summary(&view, name, now)));
+        return Ok(download_response(console, "users", users_csv(&users, &console.app.text.language).into()));
     }
     let request = |(sub, name): (&str, &str)| {
-        let invited_ms = PendingInvitation::of(&view, name, now).map(|pending| pending.created.0);
-        let action = BulkAction::named(action, group, invited_ms)?;
+        let invited_ms = PendingInvitation::for_user(&view, name, now).map(|pending| pending.created.0);
+        let action = BulkAction::from_name(action, group, invited_ms)?;
         Some(BulkRequest { username: name.to_owned(), sub: sub.to_owned(), action })
     };
     let requests: Option<Vec<BulkRequest>> = users.into_iter().map(request).collect();
-    let job = Job::new(action, requests.ok_or_else(|| invalid(text.none_selected().plain()))?);
-    bulk_pages::confirmation(console, &job, group, form.get("filter").unwrap_or_default())
+    let job = BulkJob::new(action, requests.ok_or_else(|| invalid(text.none_selected().plain()))?);
+    bulk_pages::render_confirmation(console, &job, group, form.get("filter").unwrap_or_default())
 }
 
 /// The checkbox values of the selected users. The search ends once there are too many.
-async fn selection(console: &Console, view: &View, form: &FormFields) -> Result<Vec<String>, ApiError> {
+async fn selected_users(console: &Console, view: &View, form: &FormFields) -> Result<Vec<String>, ApiError> {
     if form.get("all").is_none() {
         return Ok(form.all("user").map(str::to_owned).collect());
     }
-    let filter = UserListFilter::read(console, view, form.get("filter").unwrap_or_default()).checked()?;
+    let filter = UserListFilter::read(console, view, form.get("filter").unwrap_or_default()).validate()?;
     let (mut selection, mut next) = (Vec::new(), Some(String::new()));
     while let Some(after) = next.filter(|_| selection.len() <= MAX_JOB_USERS) {
         let matches = filter.scan(console, view, &after, MAX_JOB_USERS + 1);

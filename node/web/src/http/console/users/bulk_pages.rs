@@ -12,11 +12,11 @@ use super::super::apps::is_loopback;
 use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, address};
-use super::bulk::{Item, Job, MAX_JOB_USERS};
-use super::export::download;
-use super::{display_name, page_of};
+use super::bulk::{BulkJob, JobItem, MAX_JOB_USERS};
+use super::export::download_response;
+use super::{display_name, user_page_path};
 use crate::http::ApiError;
-use crate::http::admin::bulk::{edit_of, reason};
+use crate::http::admin::bulk::{strip_error_prefix, to_bulk_edit};
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
 
@@ -55,7 +55,7 @@ pub(super) fn outcome_label<'a>(texts: &'a Texts, outcome: &str) -> SafeHtml<'a>
     }
 }
 
-struct Row<'a> {
+struct JobItemRow<'a> {
     page: String,
     name: &'a str,
     username: &'a str,
@@ -66,17 +66,17 @@ struct Row<'a> {
     link: Option<&'a str>,
 }
 
-impl<'a> Row<'a> {
-    fn of(texts: &'a Texts, view: &'a View, Item { request, result }: &'a Item) -> Row<'a> {
+impl<'a> JobItemRow<'a> {
+    fn of(texts: &'a Texts, view: &'a View, JobItem { request, result }: &'a JobItem) -> JobItemRow<'a> {
         let user = request.username.as_str();
-        Row {
-            page: page_of(user),
+        JobItemRow {
+            page: user_page_path(user),
             name: display_name(view, user),
             username: view.user_name(user),
             email: view.user(user).and_then(|user| user.profile.email.as_deref()).unwrap_or_default(),
             outcome: &result.outcome,
             label: outcome_label(texts, &result.outcome),
-            detail: SafeHtml::with_code(&texts.say(&result.detail)),
+            detail: SafeHtml::with_code(&texts.localize_text(&result.detail)),
             link: result.link.as_deref().map(String::as_str),
         }
     }
@@ -96,12 +96,17 @@ struct ConfirmationPage<'a> {
     frame: Frame,
     title: SafeHtml<'a>,
     effect: SafeHtml<'a>,
-    rows: Vec<Row<'a>>,
+    rows: Vec<JobItemRow<'a>>,
     sealed: String,
     filter: &'a str,
 }
 
-pub(super) fn confirmation(console: &Console, job: &Job, group: &str, filter: &str) -> Result<Response, ApiError> {
+pub(super) fn render_confirmation(
+    console: &Console,
+    job: &BulkJob,
+    group: &str,
+    filter: &str,
+) -> Result<Response, ApiError> {
     let (view, texts) = (console.view(), &*console.app.text);
     let effect = match job.action.as_str() {
         "add-group" => texts.bulk.add_group_lead(group),
@@ -112,8 +117,10 @@ pub(super) fn confirmation(console: &Console, job: &Job, group: &str, filter: &s
     };
     let warning = |BulkRequest { username, sub, action }: &BulkRequest| {
         let BulkAction::Edit(edit) = action else { return None };
-        match edit_of(&view, edit).check(&view, username, sub) {
-            Err(refusal) => Some(texts.bulk.excluded(&*texts.say(&reason(&refusal.to_string()))).into_owned()),
+        match to_bulk_edit(&view, edit).check(&view, username, sub) {
+            Err(refusal) => Some(
+                texts.bulk.excluded(&*texts.localize_text(&strip_error_prefix(&refusal.to_string()))).into_owned(),
+            ),
             Ok(()) if edit.disabled == Some(true) => {
                 owner_warning(console, &view, username).map(SafeHtml::into_owned)
             }
@@ -122,20 +129,20 @@ pub(super) fn confirmation(console: &Console, job: &Job, group: &str, filter: &s
     };
     let mut rows = Vec::new();
     for item in &job.items {
-        rows.push(Row {
+        rows.push(JobItemRow {
             detail: warning(&item.request).unwrap_or_else(|| SafeHtml::escape("")),
-            ..Row::of(texts, &view, item)
+            ..JobItemRow::of(texts, &view, item)
         });
     }
     rows.sort_by_key(|row| row.detail.is_empty());
     let (frame, title) = (console.frame(MenuItem::People, ""), action_label(texts, &job.action));
-    Ok(render(&ConfirmationPage { frame, title, effect, rows, sealed: job.seal(console)?, filter }))
+    Ok(render(&ConfirmationPage { frame, title, effect, rows, sealed: job.encrypt(console)?, filter }))
 }
 
 /// How invitations reach their users.
 fn invitation_effect(console: &Console) -> SafeHtml<'static> {
     let (texts, site) = (&console.app.text, console.app.site());
-    let mut sentences = vec![match console.app.mailer.is_there() {
+    let mut sentences = vec![match console.app.mailer.is_configured() {
         true => texts.import.links_are_mailed(),
         false => texts.import.no_mail(site.at("/ui/settings/mail")),
     }];
@@ -160,8 +167,8 @@ impl InvitationOffer {
         let text = &console.app.text.bulk;
         let mut lead = vec![text.not_set_up_count(requests.len()), invitation_effect(console)];
         lead.extend((requests.len() > MAX_JOB_USERS).then(|| text.too_many(MAX_JOB_USERS)));
-        let button = if console.app.mailer.is_there() { text.invite() } else { text.create_links() };
-        let sealed = Job::new("invite", requests.iter().take(MAX_JOB_USERS).cloned()).seal(console)?;
+        let button = if console.app.mailer.is_configured() { text.invite() } else { text.create_links() };
+        let sealed = BulkJob::new("invite", requests.iter().take(MAX_JOB_USERS).cloned()).encrypt(console)?;
         Ok(Some(InvitationOffer { lead: SafeHtml::join(lead, " "), button: button.into_owned(), sealed }))
     }
 }
@@ -170,10 +177,10 @@ impl InvitationOffer {
 #[template(path = "console/users/bulk-progress.html")]
 struct ProgressPage<'a> {
     frame: Frame,
-    job: &'a Job,
+    job: &'a BulkJob,
     title: SafeHtml<'a>,
     action: SafeHtml<'a>,
-    rows: Vec<Row<'a>>,
+    rows: Vec<JobItemRow<'a>>,
     totals: Vec<SafeHtml<'a>>,
     done: usize,
     /// The time until the browser continues.
@@ -188,7 +195,7 @@ impl ProgressPage<'_> {
     }
 }
 
-pub(super) fn progress(console: &Console, job: &Job) -> Result<Response, ApiError> {
+pub(super) fn render_progress(console: &Console, job: &BulkJob) -> Result<Response, ApiError> {
     let (view, texts) = (console.view(), &*console.app.text);
     let mut counts = BTreeMap::<&str, usize>::new();
     for item in job.items.iter().filter(|item| !item.is_waiting()) {
@@ -200,7 +207,7 @@ pub(super) fn progress(console: &Console, job: &Job) -> Result<Response, ApiErro
         Vec::from_iter((job.created > 0).then(|| texts.import.about(texts.import.new_users(), job.created)));
     totals
         .extend(counts.into_iter().map(|(outcome, count)| texts.import.about(outcome_label(texts, outcome), count)));
-    let mut rows = Vec::from_iter(job.items.iter().map(|item| Row::of(texts, &view, item)));
+    let mut rows = Vec::from_iter(job.items.iter().map(|item| JobItemRow::of(texts, &view, item)));
     rows.sort_by_key(|row| !["deferred", "failed", "unconfirmed", "link"].contains(&row.outcome));
     Ok(render(&ProgressPage {
         frame: console.frame(MenuItem::People, ""),
@@ -210,17 +217,17 @@ pub(super) fn progress(console: &Console, job: &Job) -> Result<Response, ApiErro
         rows,
         totals,
         done,
-        pause_s: if job.items.iter().any(Item::is_deferred) { DEFERRAL_PAUSE_S } else { 0 },
-        sealed: job.seal(console)?,
+        pause_s: if job.items.iter().any(JobItem::is_deferred) { DEFERRAL_PAUSE_S } else { 0 },
+        sealed: job.encrypt(console)?,
         offer: if is_finished { InvitationOffer::new(console, &job.invitations)? } else { None },
     }))
 }
 
-pub(super) fn results_file(console: &Console, job: &Job) -> Response {
+pub(super) fn results_file(console: &Console, job: &BulkJob) -> Response {
     let (view, texts) = (console.view(), &*console.app.text);
     let line = |cells: [&str; 6]| csv_row(&texts.language, cells.map(str::to_owned));
     let mut file = BYTE_ORDER_MARK.to_owned() + &line(["username", "name", "email", "outcome", "detail", "link"]);
-    for row in job.items.iter().map(|item| Row::of(texts, &view, item)) {
+    for row in job.items.iter().map(|item| JobItemRow::of(texts, &view, item)) {
         file += &line([
             row.username,
             row.name,
@@ -230,5 +237,5 @@ pub(super) fn results_file(console: &Console, job: &Job) -> Response {
             row.link.unwrap_or_default(),
         ]);
     }
-    download(console, "results", file.into())
+    download_response(console, "results", file.into())
 }

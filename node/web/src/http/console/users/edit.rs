@@ -10,10 +10,12 @@ use symbolon_core::admin::{EditTarget, EditUser};
 use symbolon_core::state::{Profile, View};
 
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, parameter};
-use super::{FormProblem, SAVED_FORM_PARAM, display_name, page_of, require_recent_with, user_not_found, user_path};
+use super::super::{Console, query_param};
+use super::{
+    FormProblem, SAVED_FORM_PARAM, display_name, require_recent_with, user_not_found, user_page_path, user_path,
+};
 use crate::http::ApiError;
-use crate::http::edit_form::{self, Edit, FormBaseline, PREFILLED, Snapshot};
+use crate::http::edit_form::{self, FormBaseline, PREFILLED, SaveAttempt, Snapshot};
 use crate::http::login::sign_in_pages::MAX_BYTES;
 use crate::http::middleware::read::{self, FormFields, PathParams};
 use crate::http::pages::response::{reject_form, render};
@@ -38,7 +40,7 @@ struct EditPage<'a> {
 /// The values of the form's fields.
 struct ProfileForm {
     texts: [String; FIELDS.len()],
-    /// Whether the person's e-mail address is verified.
+    /// Whether the user's email address is verified.
     is_confirmed: bool,
     /// Whether the box was already ticked for the stored address. It does not verify a different address then.
     is_prefilled: bool,
@@ -65,7 +67,7 @@ impl ProfileForm {
     fn snapshot(&self, view: &View, user: &str, sent: &FormFields) -> Snapshot {
         let verifies = sent.get("email_verified").is_some_and(|value| value != PREFILLED);
         let texts = FIELDS.iter().fold(Snapshot::of_user(view, user), |all, name| all.text(name, self.get(name)));
-        texts.checkbox("email_verified", self.is_confirmed).confirming(verifies.then_some("email"))
+        texts.checkbox("email_verified", self.is_confirmed).with_dependencies(verifies.then_some("email"))
     }
 
     fn get(&self, field: &str) -> &str {
@@ -78,7 +80,7 @@ impl ProfileForm {
     }
 
     /// The fields of the profile that the page has.
-    fn profile(&self, before: &ProfileForm) -> Value {
+    fn to_profile_json(&self, before: &ProfileForm) -> Value {
         let texts = FIELDS.iter().zip(&self.texts);
         let mut fields: Map<String, Value> = texts
             .map(|(name, text)| ((*name).to_owned(), json!(Some(text).filter(|text| !text.is_empty()))))
@@ -98,7 +100,7 @@ pub(super) async fn show(
 ) -> Result<Response, Response> {
     let view = console.view();
     let person = view.user(&name).ok_or_else(|| user_not_found(&name))?;
-    let typed = parameter(&query.unwrap_or_default(), SAVED_FORM_PARAM)
+    let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let (is_unsaved, mut form, stored) =
         (typed.is_some(), typed.unwrap_or_default(), ProfileForm::of(person.profile));
@@ -107,10 +109,10 @@ pub(super) async fn show(
         .rebase(&mut form, &console.app.text)
         .map_err(IntoResponse::into_response)?;
     let typed = if is_unsaved { ProfileForm::read(&form) } else { stored };
-    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, typed, basis) }))
+    Ok(render(&EditPage { is_unsaved, ..build_page(&console, &view, &name, typed, basis) }))
 }
 
-fn page<'a>(
+fn build_page<'a>(
     console: &Console,
     view: &'a View,
     name: &'a str,
@@ -144,19 +146,24 @@ pub(super) async fn save(
     Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
 }
 
-async fn save_profile(console: &Console, name: &str, body: &[u8], edit: Arc<Edit>) -> Result<Response, Response> {
+async fn save_profile(
+    console: &Console,
+    name: &str,
+    body: &[u8],
+    edit: Arc<SaveAttempt>,
+) -> Result<Response, Response> {
     let typed = ProfileForm::read(&edit.form);
     let before =
         edit.view.user(name).map(|person| ProfileForm::of(person.profile)).ok_or_else(|| user_not_found(name))?;
     if typed.changes_address(&before) {
         require_recent_with(console, &format!("{}/edit", user_path(name)), body)?;
     }
-    let question = EditUser { name: name.to_owned(), profile: typed.profile(&before), password: None };
+    let question = EditUser { name: name.to_owned(), profile: typed.to_profile_json(&before), password: None };
     Ok(match console.save(&edit, question).await {
-        Ok(((), receipt)) => console.done(&page_of(name), "saved", &receipt),
+        Ok(((), receipt)) => console.redirect_done(&user_page_path(name), "saved", &receipt),
         Err(error) => {
-            let problem = FormProblem::of(&error, &FIELDS);
-            reject_form(&EditPage { problem, ..page(console, &edit.view, name, typed, edit.basis.clone()) })
+            let problem = FormProblem::from_error(&error, &FIELDS);
+            reject_form(&EditPage { problem, ..build_page(console, &edit.view, name, typed, edit.basis.clone()) })
         }
     })
 }

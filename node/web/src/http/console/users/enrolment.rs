@@ -9,15 +9,15 @@ use symbolon_core::admin::EditTarget;
 use super::super::Console;
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::MenuItem;
-use super::{display_name, link, page_of, user_not_found, user_path};
+use super::{display_name, link, user_not_found, user_page_path, user_path};
 use crate::http::admin::Admin;
 use crate::http::admin::enrolment::enrolment_link_for;
-use crate::http::edit_form::{self, Edit, Snapshot};
+use crate::http::edit_form::{self, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{reject_form, render};
 
-pub(super) async fn confirm(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
-    Ok(render(&question(&console, &name, String::new())?))
+pub(super) async fn show_confirmation(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
+    Ok(render(&confirmation_page(&console, &name, String::new())?))
 }
 
 pub(super) async fn submit(console: Console, PathParams(name): PathParams, request: Request) -> Response {
@@ -27,26 +27,30 @@ pub(super) async fn submit(console: Console, PathParams(name): PathParams, reque
     edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
 }
 
-async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
-    let admin = Admin::of(&console.session);
+async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
+    let admin = Admin::from_session(&console.session);
     match edit.commit(|unchanged| enrolment_link_for(&console.app, admin.with_precondition(unchanged), name)).await {
-        Ok(made) => Ok(link::show(console, name, &made, None)),
+        Ok(made) => Ok(link::show_link(console, name, &made, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
             let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
-            Ok(reject_form(&question(console, name, console.app.text.say(problem).into_owned())?))
+            Ok(reject_form(&confirmation_page(console, name, console.app.text.localize_text(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
     }
 }
 
-fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
+fn confirmation_page<'a>(
+    console: &'a Console,
+    user: &str,
+    problem: String,
+) -> Result<ConfirmActionPage<'a>, Response> {
     let (view, site, text) = (console.view(), console.app.site(), &console.app.text);
     if view.user(user).is_none() {
         return Err(user_not_found(user));
     }
     Ok(ConfirmActionPage {
         warning: None,
-        basis: Snapshot::of_user(&view, user).basis(),
+        basis: Snapshot::of_user(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline: text.enrolment.create_link_for(display_name(&view, user)),
         points: vec![text.enrolment.create_link_lead()],
@@ -54,7 +58,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Con
         button: text.person_questions.make_link(),
         is_final: false,
         address: site.at(&format!("{}/enrollment-link", user_path(user))),
-        back: site.at(&page_of(user)),
+        back: site.at(&user_page_path(user)),
         problem,
     })
 }

@@ -18,10 +18,10 @@ use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};
 use super::super::chunked_body::ChunkSource;
 use super::filter::{Matches, UserListFilter};
 use crate::http::ApiError;
-use crate::http::admin::bulk::summary;
+use crate::http::admin::bulk::user_summary;
 
 /// The number of users in one chunk of a download.
-const CHUNK: usize = 250;
+const USERS_PER_CHUNK: usize = 250;
 /// The importer ignores the columns after `sub`.
 const COLUMNS: [&str; 15] = [
     "username",
@@ -44,10 +44,10 @@ const COLUMNS: [&str; 15] = [
 /// The users as a CSV file, with the delimiter that spreadsheets in this language expect.
 pub fn users_csv(users: &[UserSummary], language: &str) -> String {
     let header = BYTE_ORDER_MARK.to_owned() + &csv_row(language, COLUMNS.map(str::to_owned));
-    users.iter().fold(header, |file, user| file + &row(user, language))
+    users.iter().fold(header, |file, user| file + &user_csv_row(user, language))
 }
 
-fn row(user: &UserSummary, language: &str) -> String {
+fn user_csv_row(user: &UserSummary, language: &str) -> String {
     let (fields, groups) = (json!(user), &user.current_groups);
     let is_plain = |group: &String| !group.contains([',', ';', '|', '[', '/', '\\', '#']) && group != "NULL";
     let cell = |column: &str| match (column, &fields[column]) {
@@ -63,7 +63,7 @@ fn row(user: &UserSummary, language: &str) -> String {
 }
 
 /// A response that the browser saves as a file.
-pub(super) fn download(console: &Console, name: &str, body: Body) -> Response {
+pub(super) fn download_response(console: &Console, name: &str, body: Body) -> Response {
     let name = format!("attachment; filename=\"{name}-{}.csv\"", iso_date(console.app.now()));
     let kind = "text/csv; charset=utf-8";
     ([(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")], body).into_response()
@@ -80,8 +80,8 @@ struct Export {
 
 pub(super) async fn export(console: Console, RawQuery(query): RawQuery) -> Result<Response, ApiError> {
     let view = Arc::clone(&console.view());
-    let filter = UserListFilter::read(&console, &view, &query.unwrap_or_default()).checked()?;
-    let response = download(&console, "users", Body::empty());
+    let filter = UserListFilter::read(&console, &view, &query.unwrap_or_default()).validate()?;
+    let response = download_response(&console, "users", Body::empty());
     Ok(response.map(|_| Export { console, view, filter, after: Some(String::new()) }.into_body()))
 }
 
@@ -89,10 +89,10 @@ impl ChunkSource for Export {
     async fn next(mut self) -> Option<(Bytes, Export)> {
         tokio::task::yield_now().await;
         let (after, app) = (self.after.take()?, &self.console.app);
-        let Matches { users, stopped_at } = self.filter.scan(&self.console, &self.view, &after, CHUNK);
+        let Matches { users, stopped_at } = self.filter.scan(&self.console, &self.view, &after, USERS_PER_CHUNK);
         let mut text = if after.is_empty() { users_csv(&[], &app.text.language) } else { String::new() };
-        let users = users.iter().filter_map(|name| summary(&self.view, name, app.now()));
-        text.extend(users.map(|user| row(&user, &app.text.language)));
+        let users = users.iter().filter_map(|name| user_summary(&self.view, name, app.now()));
+        text.extend(users.map(|user| user_csv_row(&user, &app.text.language)));
         self.after = stopped_at;
         Some((text.into(), self))
     }

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use symbolon_api::bulk::{ORDERS, sort_key};
+use symbolon_api::bulk::{SORT_ORDERS, sort_key};
 use symbolon_core::admin::UserStatus;
 use symbolon_core::state::{UserRange, View};
 use symbolon_core::time::Wall;
 
-use super::super::{Console, parameter};
+use super::super::{Console, query_param};
 use super::display_name;
 use crate::http::ApiError;
-use crate::http::admin::bulk::reason;
+use crate::http::admin::bulk::strip_error_prefix;
 
 /// The number of users whose status one call examines, and that can be sorted.
 pub(super) const MAX_EXAMINED: usize = 2500;
@@ -41,22 +41,22 @@ pub(super) struct Matches {
 impl UserListFilter {
     /// Parses a query string. The help desk may not see who is signed in.
     pub(super) fn read(console: &Console, view: &View, query: &str) -> UserListFilter {
-        let value = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
+        let value = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
         let state = Some(value("state")).filter(|state| console.is_admin() || state != SIGNED_IN).unwrap_or_default();
         let status = UserStatus::parse(if state == SIGNED_IN { "" } else { &state }, view, console.app.now());
         UserListFilter {
             typed: value("q"),
             group: view.group_key(&value("group")).to_owned(),
             state,
-            sort: Some(value("sort")).filter(|sort| ORDERS[1..].contains(&sort.as_str())).unwrap_or_default(),
+            sort: Some(value("sort")).filter(|sort| SORT_ORDERS[1..].contains(&sort.as_str())).unwrap_or_default(),
             after: value("after"),
-            problem: status.as_ref().err().map(|refusal| reason(&refusal.to_string())),
+            problem: status.as_ref().err().map(|refusal| strip_error_prefix(&refusal.to_string())),
             status: status.unwrap_or_default(),
         }
     }
 
     /// Refuses a filter that cannot be evaluated.
-    pub(super) fn checked(self) -> Result<UserListFilter, ApiError> {
+    pub(super) fn validate(self) -> Result<UserListFilter, ApiError> {
         match self.problem {
             Some(problem) => Err(ApiError::new(400, "invalid", problem)),
             None => Ok(self),
@@ -101,7 +101,7 @@ impl UserListFilter {
     }
 
     /// All matches from the current page on, in the chosen order. `None` if there are too many users to sort.
-    pub(super) fn sorted(&self, console: &Console, view: &View) -> Option<Matches> {
+    pub(super) fn sorted_matches(&self, console: &Console, view: &View) -> Option<Matches> {
         let mut all = Some(self.scan(console, view, "", usize::MAX)).filter(|all| all.stopped_at.is_none())?;
         let key = |user: &str| {
             sort_key(&self.sort, user, display_name(view, user), view.last_recorded_sign_in(user).map(Wall::seconds))
@@ -113,17 +113,19 @@ impl UserListFilter {
     }
 
     /// Up to `limit` signed-in users from the current page on. `None` while their index is being built.
-    pub(super) async fn signed_in(&self, console: &Console, view: &View, limit: usize) -> Option<Matches> {
+    pub(super) async fn signed_in_matches(&self, console: &Console, view: &View, limit: usize) -> Option<Matches> {
         let (app, now) = (&console.app, console.app.now());
         // Users who were added to the index after it was built are at its end, so all ranges are needed.
         let parts = app.user_index.candidate_ranges(app, view, &self.typed, &self.group, "");
         app.uses.wait_for_build(app).await;
         let is_wanted = |user: &str| {
-            is_in_one(&parts, user)
+            is_in_ranges(&parts, user)
                 && (self.group.is_empty() || view.is_member(user, &self.group))
                 && (self.typed.is_empty() || view.user_matches(user, &self.typed))
         };
-        let users = app.uses.with(app, view, |index| index.signed_in((view, now), is_wanted, &self.after, limit))?;
+        let users = app
+            .uses
+            .with_index(app, view, |index| index.signed_in_users((view, now), is_wanted, &self.after, limit))?;
         Some(Matches { users, stopped_at: None })
     }
 
@@ -141,7 +143,7 @@ impl UserListFilter {
 }
 
 /// Whether a user falls into one of these sorted ranges of the list.
-fn is_in_one(parts: &[UserRange], user: &str) -> bool {
+fn is_in_ranges(parts: &[UserRange], user: &str) -> bool {
     let before = parts.partition_point(|part| *part.after < *user);
     let part = before.checked_sub(1).and_then(|at| parts.get(at));
     part.is_some_and(|part| part.until.as_ref().is_none_or(|until| **until >= *user))

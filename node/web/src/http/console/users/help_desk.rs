@@ -18,21 +18,21 @@ struct HelpDeskPage<'a> {
     person: User<'a>,
     name: &'a str,
     login_name: &'a str,
-    /// The URL prefix of all pages about this person.
+    /// The URL prefix of all pages about this user.
     base: String,
-    /// Whether the person's e-mail address is verified.
+    /// Whether the user's email address is verified.
     is_confirmed: bool,
-    /// Whether a link mailed to the person verifies their address.
+    /// Whether a link mailed to the user verifies their address.
     is_mailed: bool,
-    /// The person's sign-in methods; empty if they never signed in.
+    /// The user's sign-in methods; empty if they never signed in.
     ways_in: Vec<SafeHtml<'a>>,
-    /// Why the person cannot sign in although they are not disabled.
+    /// Why the user cannot sign in although they are not disabled.
     locked_out: Option<SafeHtml<'a>>,
     groups: Vec<&'a str>,
     app_passwords: Vec<AppPasswordRow<'a>>,
     /// Whether the reader may revoke the app passwords.
     may_revoke: bool,
-    /// Why the reader can make no link for this person.
+    /// Why the reader can make no link for this user.
     obstacle: Option<SafeHtml<'a>>,
 }
 

@@ -15,17 +15,17 @@ use symbolon_api::bulk::PlannedRow;
 use symbolon_api::import::{ImportOptions, Records};
 use symbolon_core::request::{Context, Unavailable, WorkResults};
 use symbolon_import::csv::{self, Column};
-use symbolon_import::{File, Parsed};
+use symbolon_import::{InputFile, ParseResult};
 use zeroize::Zeroizing;
 
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, parameter};
-use super::bulk::{Job, MAX_JOB_USERS, invitations};
+use super::super::{Console, query_param};
+use super::bulk::{BulkJob, MAX_JOB_USERS, invitation_requests};
 use super::bulk_pages::InvitationOffer;
 use super::import_pages::{PreviewPage, ResultPage};
 use crate::http::ApiError;
 use crate::http::admin::{Admin, bulk, import};
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::sign_in_pages::sign_in_for;
 use crate::http::middleware::read::{self, FormFields};
 use crate::http::pages::response::render;
@@ -46,8 +46,8 @@ const EXAMPLE: &str = concat!(
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(show, Need::VIEW.fresh()).post(submit, Need::CHANGE))
-        .route("/ui/import/example.csv", get(example, Need::VIEW))
+        .route(PAGE, get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
+        .route("/ui/import/example.csv", get(download_example, Requirement::VIEW))
 }
 
 #[derive(Template)]
@@ -64,12 +64,12 @@ impl UploadPage {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let was_interrupted = parameter(&query.unwrap_or_default(), "again").is_some();
+    let was_interrupted = query_param(&query.unwrap_or_default(), "again").is_some();
     let problem = if was_interrupted { console.app.text.import.expired().plain() } else { String::new() };
     Ok(render(&UploadPage { frame: console.frame(MenuItem::People, ""), problem }))
 }
 
-async fn example(_: Console) -> Response {
+async fn download_example(_: Console) -> Response {
     let headers =
         [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"users.csv\"")];
     (headers, EXAMPLE).into_response()
@@ -78,9 +78,9 @@ async fn example(_: Console) -> Response {
 /// Handles an upload, which is multipart, or the confirmation of a preview.
 async fn submit(console: Console, request: Request) -> Result<Response, Response> {
     console.require_recent_sign_in().map_err(|_| sign_in_for(&console.app, &format!("{PAGE}?again=1")))?;
-    let outcome = match read::is_type(request.headers(), "multipart/form-data") {
-        true => upload(&console, request).await,
-        false => confirm(&console, request).await,
+    let outcome = match read::has_content_type(request.headers(), "multipart/form-data") {
+        true => handle_upload(&console, request).await,
+        false => confirm_import(&console, request).await,
     };
     outcome.map_err(|error| {
         let problem = match error.status {
@@ -95,13 +95,13 @@ fn with_status(status: u16, page: &impl Template) -> Response {
     (StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST), render(page)).into_response()
 }
 
-async fn upload(console: &Console, request: Request) -> Result<Response, ApiError> {
+async fn handle_upload(console: &Console, request: Request) -> Result<Response, ApiError> {
     let (form, file) = read::upload(request).await?;
     let file = file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.no_file().plain()))?;
-    preview(console, &file, form.get("update").is_some()).await
+    show_preview(console, &file, form.get("update").is_some()).await
 }
 
-async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<Response, ApiError> {
+async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Result<Response, ApiError> {
     let (parsed, columns) = parse(console, file, updates_users).await?;
     let mut page = PreviewPage::new(console.frame(MenuItem::People, ""), columns.clone());
     match parsed {
@@ -110,9 +110,10 @@ async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<
             let mut errors = Vec::new();
             if updates_users {
                 let plan =
-                    bulk::plan(&console.app, csv::update_rows(&source.records, &columns, &options([]))).await?;
-                page.sealed_plan = Some(seal(console, "plan", &plan)?);
-                match csv::take_updates(&mut source.records, plan, &options([])) {
+                    bulk::plan_rows(&console.app, csv::update_rows(&source.records, &columns, &import_options([])))
+                        .await?;
+                page.sealed_plan = Some(encrypt_form_state(console, "plan", &plan)?);
+                match csv::take_updates(&mut source.records, plan, &import_options([])) {
                     Ok(updates) if updates.len() > MAX_JOB_USERS => {
                         return Err(ApiError::new(
                             400,
@@ -124,11 +125,12 @@ async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<
                     Err(refused) => errors = refused,
                 }
             }
-            page.describe(&source);
+            page.fill_from_source(&source);
             let admin = Admin::authorize(&console.app, &console.session, PAGE)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
-            page.existing_groups = import::plan(&console.app, &admin, groups, &options([])).await?.joinable_groups;
-            let joining = options(page.existing_groups.clone());
+            page.existing_groups =
+                import::plan(&console.app, &admin, groups, &import_options([])).await?.joinable_groups;
+            let joining = import_options(page.existing_groups.clone());
             page.report = import::plan(&console.app, &admin, source.records, &joining).await?;
             page.report.errors.extend(errors);
         }
@@ -143,22 +145,22 @@ async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<
     Ok(render(&page))
 }
 
-async fn confirm(console: &Console, request: Request) -> Result<Response, ApiError> {
+async fn confirm_import(console: &Console, request: Request) -> Result<Response, ApiError> {
     let form = FormFields::parse(&read::body(request.into_body(), MAX_CONFIRMATION_BYTES).await?)?;
     let sealed = form.get("upload").unwrap_or_default();
     let file = with_context(console, |on| console.session.open_form_file(on, PAGE, sealed));
     let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().plain());
     let (file, plan) = (file.ok_or_else(expired)?, form.get("plan"));
     let Ok(mut source) = parse(console, &file, plan.is_some()).await?.0 else {
-        return preview(console, &file, plan.is_some()).await;
+        return show_preview(console, &file, plan.is_some()).await;
     };
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
     if let Some(sealed) = plan {
         let plan =
             open::<Vec<PlannedRow>>(console, "plan", sealed).filter(|plan| plan.len() == source.records.users.len());
-        updates =
-            csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &options([])).map_err(|_| expired())?;
+        updates = csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &import_options([]))
+            .map_err(|_| expired())?;
     }
     let names = Vec::from_iter(source.records.users.iter().map(|user| user.name.clone()));
 
@@ -166,15 +168,15 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     let accepted: BTreeSet<String> =
         form.all("group").filter(|_| form.get("join").is_some()).map(str::to_owned).collect();
     let admin = Admin::authorize(&console.app, &console.session, PAGE)?;
-    let report = import::run(&console.app, &admin, source.records, &options(accepted)).await?;
+    let report = import::run(&console.app, &admin, source.records, &import_options(accepted)).await?;
     if !report.errors.is_empty() {
-        let mut page = preview(console, &file, plan.is_some()).await?;
+        let mut page = show_preview(console, &file, plan.is_some()).await?;
         *page.status_mut() = StatusCode::BAD_REQUEST;
         return Ok(page);
     }
-    let invitations = invitations(console, &names);
+    let invitations = invitation_requests(console, &names);
     if !updates.is_empty() {
-        return Job { created: report.users.created, invitations, ..Job::new("update", updates) }
+        return BulkJob { created: report.users.created, invitations, ..BulkJob::new("update", updates) }
             .advance(console)
             .await;
     }
@@ -182,12 +184,12 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     Ok(render(&ResultPage { frame: console.frame(MenuItem::People, ""), report, offer }))
 }
 
-async fn parse(console: &Console, bytes: &[u8], updates_users: bool) -> Result<(Parsed, Vec<Column>), ApiError> {
+async fn parse(console: &Console, bytes: &[u8], updates_users: bool) -> Result<(ParseResult, Vec<Column>), ApiError> {
     let too_large = || ApiError::from(read::BodyError::TooLarge);
     if bytes.len() > MAX_FILE_BYTES {
         return Err(too_large());
     }
-    let files = [File { name: "CSV".to_owned(), bytes: Zeroizing::new(bytes.to_vec()) }];
+    let files = [InputFile { name: "CSV".to_owned(), bytes: Zeroizing::new(bytes.to_vec()) }];
     let reader = if updates_users { csv::read_for_update } else { csv::read_with_columns };
     let read = console.app.blocking_pool.compute(move || reader(&files)).await;
     let (parsed, columns) = read.ok_or(Unavailable::Busy)?;
@@ -202,18 +204,22 @@ async fn parse(console: &Console, bytes: &[u8], updates_users: bool) -> Result<(
 }
 
 /// The source has the same name as in `symbolon import csv`, so each skips what the other has imported.
-fn options(joined_groups: impl IntoIterator<Item = String>) -> ImportOptions {
+fn import_options(joined_groups: impl IntoIterator<Item = String>) -> ImportOptions {
     let map_groups = joined_groups.into_iter().map(|name| (name.clone(), name)).collect();
     ImportOptions { source: "csv".to_owned(), map_groups, ..ImportOptions::default() }
 }
 
 /// Encrypts a value that a form carries to any node, for this session and purpose.
-pub(super) fn seal(console: &Console, purpose: &str, value: &impl Serialize) -> Result<String, ApiError> {
+pub(super) fn encrypt_form_state(
+    console: &Console,
+    purpose: &str,
+    value: &impl Serialize,
+) -> Result<String, ApiError> {
     let json = Zeroizing::new(serde_json::to_vec(value).expect("the keys of all maps are strings"));
     Ok(with_context(console, |on| console.session.seal_form_file(on, purpose, &json)).ok_or(Unavailable::Busy)?)
 }
 
-/// Decrypts the result of [`seal`], unless it has expired.
+/// Decrypts the result of [`encrypt_form_state`], unless it has expired.
 pub(super) fn open<T: DeserializeOwned>(console: &Console, purpose: &str, sealed: &str) -> Option<T> {
     serde_json::from_slice(&with_context(console, |on| console.session.open_form_file(on, purpose, sealed))?).ok()
 }

@@ -4,7 +4,7 @@ use askama::Template;
 use serde_json::Value;
 use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportReport, ImportedUser, Note};
-use symbolon_import::Source;
+use symbolon_import::ParsedExport;
 use symbolon_import::csv::{self, Column};
 
 use super::super::frame::Frame;
@@ -72,7 +72,7 @@ impl PreviewPage {
         }
     }
 
-    pub(super) fn describe(&mut self, source: &Source) {
+    pub(super) fn fill_from_source(&mut self, source: &ParsedExport) {
         self.first_users = source.records.users.iter().take(SHOWN_USERS).map(UserRow::of).collect();
         self.notes.clone_from(&source.notes);
         self.notes.extend(source.email_warning());
@@ -80,8 +80,8 @@ impl PreviewPage {
 
     /// A note in the reader's language, after its row number.
     fn explain(&self, note: &Note) -> SafeHtml<'_> {
-        let message = SafeHtml::with_code(&self.frame.text.say(&note.message));
-        match csv::row_of(&note.location) {
+        let message = SafeHtml::with_code(&self.frame.text.localize_text(&note.message));
+        match csv::row_number(&note.location) {
             Some(row) => self.frame.text.import.in_row(row, message),
             None => message,
         }
@@ -124,7 +124,7 @@ fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<SafeHtml<'a>> {
         let more = (names.len() > SHOWN_USERS).then(|| frame.text.people.more_groups(names.len() - SHOWN_USERS));
         frame.text.import.about(
             SafeHtml::join([shown].into_iter().chain(more), " "),
-            SafeHtml::with_code(&frame.text.say(message)),
+            SafeHtml::with_code(&frame.text.localize_text(message)),
         )
     };
     let mut notices = report.grouped_notices();

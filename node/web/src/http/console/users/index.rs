@@ -10,16 +10,16 @@ use symbolon_core::time::Wall;
 use crate::http::App;
 use crate::http::console::cached_index::{CachedIndex, Index};
 
-/// The index of people, built on demand.
+/// The index of users, built on demand.
 #[derive(Default)]
 pub(in crate::http) struct UserSearchIndex(CachedIndex<UserIndex>);
 
 impl Index for UserIndex {
-    fn of(view: &View, _now: Wall) -> UserIndex {
-        UserIndex::of(view)
+    fn build(view: &View, _now: Wall) -> UserIndex {
+        UserIndex::from_view(view)
     }
 
-    fn keep_up(&mut self, view: &View, _now: Wall) {
+    fn catch_up(&mut self, view: &View, _now: Wall) {
         self.update(view);
     }
 
@@ -29,7 +29,7 @@ impl Index for UserIndex {
 }
 
 impl UserSearchIndex {
-    /// The ranges of the list of people, after a login name, that may contain matches for a search text and a group.
+    /// The ranges of the list of users, after a login name, that may contain matches for a search text and a group.
     pub(in crate::http) fn candidate_ranges(
         &self,
         app: &Arc<App>,
@@ -38,11 +38,11 @@ impl UserSearchIndex {
         group: &str,
         after: &str,
     ) -> Vec<UserRange> {
-        let parts = self.0.with(app, view, |index| index.candidate_ranges(typed, group, after));
+        let parts = self.0.with_index(app, view, |index| index.candidate_ranges(typed, group, after));
         parts.unwrap_or_else(|| vec![UserRange::after(after)])
     }
 
-    /// Login names of the people in a group, in order, from `after` on.
+    /// Login names of the users in a group, in order, from `after` on.
     pub(in crate::http) fn members<'a>(
         &self,
         app: &Arc<App>,
@@ -55,8 +55,8 @@ impl UserSearchIndex {
             .flat_map(move |part| view.members_of(group, &part))
     }
 
-    /// How many people are in each group.
+    /// How many users are in each group.
     pub(in crate::http) fn group_sizes(&self, app: &Arc<App>, view: &View) -> Arc<BTreeMap<Arc<str>, usize>> {
-        self.0.with(app, view, |index| index.group_sizes(view)).unwrap_or_else(|| Arc::new(view.group_sizes()))
+        self.0.with_index(app, view, |index| index.group_sizes(view)).unwrap_or_else(|| Arc::new(view.group_sizes()))
     }
 }

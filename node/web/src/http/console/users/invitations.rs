@@ -18,43 +18,46 @@ use super::super::apps::is_loopback;
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
-use super::super::{Console, address, parameter};
-use super::invite::{GroupChoice, choices};
-use super::{FormProblem, SAVED_FORM_PARAM, page_of, require_recent_with};
+use super::super::{Console, address, query_param};
+use super::invite::{GroupChoice, group_choices};
+use super::{FormProblem, SAVED_FORM_PARAM, require_recent_with, user_page_path};
 use crate::http::ApiError;
-use crate::http::admin::invitations::describe;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::admin::invitations::describe_invitation;
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::FormBaseline;
 use crate::http::login::sign_in_pages::MAX_BYTES;
-use crate::http::middleware::read::{self, FormFields, PathParams, Wait};
+use crate::http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
 
-const LIST: &str = "/ui/invitations";
-const NEW: &str = "/ui/invitations/new";
+const LIST_PATH: &str = "/ui/invitations";
+const NEW_PATH: &str = "/ui/invitations/new";
 const DAY_S: u64 = 24 * 3600;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(LIST, get(list, Need::VIEW))
-        .route(NEW, get(show_form, Need::VIEW.fresh()).post(create, Need::CHANGE))
-        .route("/ui/invitations/{id}/revoke", get(confirm, Need::VIEW).post(revoke, Need::CHANGE))
+        .route(LIST_PATH, get(list, Requirement::VIEW))
+        .route(NEW_PATH, get(show_form, Requirement::VIEW.with_fresh_sign_in()).post(create, Requirement::CHANGE))
+        .route(
+            "/ui/invitations/{id}/revoke",
+            get(show_confirmation, Requirement::VIEW).post(revoke, Requirement::CHANGE),
+        )
 }
 
 #[derive(Template)]
 #[template(path = "console/users/invitations.html")]
 struct ListPage {
     frame: Frame,
-    rows: Vec<Row>,
+    rows: Vec<InvitationRow>,
 }
 
-struct Row {
+struct InvitationRow {
     status: InvitationStatus,
     expires: Wall,
     invitation: InvitationResponse,
 }
 
-impl Row {
+impl InvitationRow {
     fn is_open(&self) -> bool {
         self.status == InvitationStatus::Open
     }
@@ -65,7 +68,7 @@ impl Row {
 }
 
 impl ListPage {
-    fn status(&self, row: &Row) -> SafeHtml<'_> {
+    fn status(&self, row: &InvitationRow) -> SafeHtml<'_> {
         let text = &self.frame.text.invitations;
         match row.status {
             InvitationStatus::Open => text.open(),
@@ -76,27 +79,28 @@ impl ListPage {
         }
     }
 
-    fn uses(&self, row: &Row) -> SafeHtml<'_> {
+    fn uses(&self, row: &InvitationRow) -> SafeHtml<'_> {
         self.frame.text.invitations.uses_of(row.invitation.uses, row.invitation.max_uses as usize)
     }
 
-    fn expiry(&self, row: &Row) -> SafeHtml<'static> {
+    fn expiry(&self, row: &InvitationRow) -> SafeHtml<'static> {
         self.frame.time(row.expires)
     }
 
     fn user_page(&self, user: &str) -> String {
-        self.frame.at(&page_of(user))
+        self.frame.at(&user_page_path(user))
     }
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let (view, now) = (console.view(), console.app.now());
-    let row = |id: &str, invitation: &UserInvitation| Row {
+    let row = |id: &str, invitation: &UserInvitation| InvitationRow {
         status: view.invitation_status(id, invitation, now),
         expires: invitation.expires,
-        invitation: describe(&view, id, invitation, now),
+        invitation: describe_invitation(&view, id, invitation, now),
     };
-    let mut rows: Vec<Row> = view.all::<UserInvitation>("").map(|(id, invitation)| row(id, invitation)).collect();
+    let mut rows: Vec<InvitationRow> =
+        view.all::<UserInvitation>("").map(|(id, invitation)| row(id, invitation)).collect();
     rows.sort_by_key(|row| Reverse((row.is_open(), row.invitation.created)));
     render(&ListPage { frame: console.frame(MenuItem::People, &query.unwrap_or_default()), rows })
 }
@@ -149,7 +153,7 @@ struct LinkPage<'a> {
 }
 
 fn form_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
-    let mut groups = choices(console, view, &typed.groups);
+    let mut groups = group_choices(console, view, &typed.groups);
     groups.retain(|group| view.may_preset_group(group.name));
     let frame = console.frame(MenuItem::People, "");
     let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
@@ -159,7 +163,7 @@ fn form_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, probl
 
 /// The form, with the entries from before a repeated sign-in if there are any.
 async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let typed = parameter(&query.unwrap_or_default(), SAVED_FORM_PARAM)
+    let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
     Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))
@@ -169,7 +173,7 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
     let body =
         read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_with(&console, NEW, &body)?;
+    require_recent_with(&console, NEW_PATH, &body)?;
     let typed = InvitationForm::read(&form);
     // The core refuses zero with the allowed range, which is also the right message for text that is not a number.
     let [max_uses, days] = [&typed.uses, &typed.days].map(|number| number.parse::<u32>().unwrap_or(0));
@@ -180,22 +184,22 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
         groups: typed.groups.clone(),
         creator: Actor::User(console.session.user.clone()),
     };
-    Ok(match console.change(question, &Wait::default()).await {
+    Ok(match console.apply_change(question, &WaitParams::default()).await {
         Ok((NewInvitation { id, link, expires }, receipt)) => {
             let (frame, view) = (console.frame(MenuItem::People, ""), console.view());
             let held = frame
                 .has_peers
-                .then(|| ReplicationStatus::read(&view, &replication_status::lacking(&view, &receipt)));
+                .then(|| ReplicationStatus::read(&view, &replication_status::encode_pending_nodes(&view, &receipt)));
             render(&LinkPage { expires: frame.time(expires), frame, id: &id, link: &link, max_uses, held })
         }
         Err(error) => {
-            let problem = FormProblem::of(&error, &["description", "max_uses", "expires_in_s"]);
+            let problem = FormProblem::from_error(&error, &["description", "max_uses", "expires_in_s"]);
             reject_form(&form_page(&console, &console.view(), typed, problem))
         }
     })
 }
 
-fn question<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
+fn confirmation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     let view = console.view();
     let unknown = || ApiError::from(Refusal::not_found("invitation", id)).into_response();
     let description = &view.get::<UserInvitation>(id).ok_or_else(unknown)?.description;
@@ -208,20 +212,20 @@ fn question<'a>(console: &'a Console, id: &str, problem: String) -> Result<Confi
         last: text.revoke_final(),
         button: text.revoke_button(),
         is_final: true,
-        address: frame.at(&format!("{LIST}/{id}/revoke")),
-        back: frame.at(LIST),
+        address: frame.at(&format!("{LIST_PATH}/{id}/revoke")),
+        back: frame.at(LIST_PATH),
         problem,
         frame,
     })
 }
 
-async fn confirm(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
-    Ok(render(&question(&console, &id, String::new())?))
+async fn show_confirmation(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
+    Ok(render(&confirmation_page(&console, &id, String::new())?))
 }
 
 async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
-    Ok(match console.change(RevokeInvitation { id: id.clone() }, &Wait::default()).await {
-        Ok(((), receipt)) => console.done(LIST, "invitation-revoked", &receipt),
-        Err(error) => reject_form(&question(&console, &id, error.message)?),
+    Ok(match console.apply_change(RevokeInvitation { id: id.clone() }, &WaitParams::default()).await {
+        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "invitation-revoked", &receipt),
+        Err(error) => reject_form(&confirmation_page(&console, &id, error.message)?),
     })
 }

@@ -8,21 +8,21 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
-use symbolon_core::state::{Claimant, Client, Group, Namespace, View};
+use symbolon_core::state::{Client, Group, NameClaimant, Namespace, View};
 
 use super::super::apps::is_loopback;
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, address, parameter};
+use super::super::{Console, address, query_param};
 use super::list::MAX_GROUP_SUGGESTIONS;
 use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_with};
 use crate::http::ApiError;
 use crate::http::login::sign_in_pages::MAX_BYTES;
-use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 
 /// The page with the form.
 const PAGE: &str = "/ui/people/new";
-/// The most apps that are named beside a group.
+/// The maximum number of apps that are named beside a group.
 const NAMED_APPS: usize = 3;
 
 #[derive(Template)]
@@ -71,30 +71,34 @@ impl InvitationForm {
         let person = of_address.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
         let of_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
         let mut proposed = [person, of_address.clone(), Some(of_name)].into_iter().flatten();
-        proposed.find_map(|name| view.claim_name(Namespace::Users, &name, Claimant::Administrator).ok())
+        proposed.find_map(|name| view.claim_name(Namespace::Users, &name, NameClaimant::Administrator).ok())
     }
 }
 
 /// Shows the form, with any input preserved from before the administrator signed in again.
 pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let query = query.unwrap_or_default();
-    let typed = parameter(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let typed = query_param(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
-    // Somebody else may have crafted the URL, so it must not preselect the administrators' group.
+    // An attacker may have crafted the URL, so it must not preselect the administrators' group.
     typed.groups.remove(console.view().admin_group());
-    Ok(render(&page(&console, &console.view(), typed, FormProblem::default())))
+    Ok(render(&build_page(&console, &console.view(), typed, FormProblem::default())))
 }
 
-fn page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
-    let groups = choices(console, view, &typed.groups);
-    let has_mail = console.app.mailer.is_there();
+fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
+    let groups = group_choices(console, view, &typed.groups);
+    let has_mail = console.app.mailer.is_configured();
     let frame = console.frame(MenuItem::People, "");
     let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
     NewPage { frame, typed, groups, has_mail, address_page, problem }
 }
 
 /// The groups that a form offers for new users.
-pub(super) fn choices<'a>(console: &Console, view: &'a View, chosen: &BTreeSet<String>) -> Vec<GroupChoice<'a>> {
+pub(super) fn group_choices<'a>(
+    console: &Console,
+    view: &'a View,
+    chosen: &BTreeSet<String>,
+) -> Vec<GroupChoice<'a>> {
     let opened = apps_by_group(view);
     let choice = |name: &'a str| GroupChoice {
         name,
@@ -133,14 +137,14 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
     require_recent_with(&console, PAGE, &body)?;
     let typed = InvitationForm::read(&form);
-    let refuse = |typed, problem| Ok(reject_form(&page(&console, &console.view(), typed, problem)));
+    let refuse = |typed, problem| Ok(reject_form(&build_page(&console, &console.view(), typed, problem)));
     let Some(name) = typed.login_name(&console.view()) else {
         return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().plain()));
     };
     let some = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     let profile = json!({ "name": some(&typed.name), "email": some(&typed.email) });
     let question = AddUser { name: name.clone(), profile, groups: typed.groups.clone(), password: None };
-    match console.change(question, &Wait::from_form(form.get("wait"))).await {
+    match console.apply_change(question, &WaitParams::from_form(form.get("wait"))).await {
         Ok((_, receipt)) => {
             let name = new_login_name(&name).unwrap_or(name);
             Ok(link::invite_new_user(&console, &name, &receipt).await)
@@ -148,7 +152,7 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
         Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
         Err(error) => match error.problem_of(&["user"]) {
             Some(problem) => refuse(typed, FormProblem::new("username", problem.to_owned())),
-            None => refuse(typed, FormProblem::of(&error, &["name", "email"])),
+            None => refuse(typed, FormProblem::from_error(&error, &["name", "email"])),
         },
     }
 }

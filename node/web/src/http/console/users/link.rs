@@ -1,5 +1,5 @@
-//! Invitation and reset links: the confirmation before a link is made, and the page that shows it once. Helpers make
-//! links, too.
+//! The console pages for invitation and reset links: the confirmation before a link is created, and the page that
+//! shows it once. The help desk can also create links.
 
 use std::sync::Arc;
 
@@ -16,9 +16,9 @@ use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
 use super::super::{Console, address};
-use super::{display_name, page_of, sign_in_methods, user_not_found, user_path};
-use crate::http::admin::{Admin, IssuedLink, link_for};
-use crate::http::edit_form::{self, Edit, Snapshot};
+use super::{display_name, sign_in_methods, user_not_found, user_page_path, user_path};
+use crate::http::admin::{Admin, IssuedLink, create_password_link};
+use crate::http::edit_form::{self, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::problem::problem_page;
 use crate::http::pages::response::{reject_form, render, see_other};
@@ -42,7 +42,7 @@ struct NewLinkPage<'a> {
     held: Option<ReplicationStatus>,
 }
 
-pub(super) async fn confirm(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
+pub(super) async fn show_confirmation(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
     authorize(&console, &name)?;
     Ok(render(&confirmation_page(&console, &name, String::new())?))
 }
@@ -54,19 +54,21 @@ pub(super) async fn submit(console: Console, PathParams(name): PathParams, reque
     edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
 }
 
-async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let is_new = sign_in_methods(console, &console.view(), name).is_empty();
     let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
-    let admin = Admin::of(&console.session);
+    let admin = Admin::from_session(&console.session);
     match edit
-        .commit(|unchanged| link_for(&console.app, admin.with_precondition(unchanged), name, purpose, true))
+        .commit(|unchanged| {
+            create_password_link(&console.app, admin.with_precondition(unchanged), name, purpose, true)
+        })
         .await
     {
-        Ok(issued) => Ok(show(console, name, &issued, None)),
+        Ok(issued) => Ok(show_link(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
             authorize(console, name)?;
             let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
-            Ok(reject_form(&confirmation_page(console, name, console.app.text.say(problem).into_owned())?))
+            Ok(reject_form(&confirmation_page(console, name, console.app.text.localize_text(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
     }
@@ -74,20 +76,28 @@ async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Respon
 
 /// Creates the invitation link for a user who has just been added.
 pub(super) async fn invite_new_user(console: &Console, user: &str, receipt: &Receipt) -> Response {
-    match link_for(&console.app, Admin::of(&console.session), user, LinkPurpose::Invitation, true).await {
-        Ok(issued) => show(console, user, &issued, Some(receipt)),
-        // The person was created anyway, and their page has a button that makes another link.
+    match create_password_link(
+        &console.app,
+        Admin::from_session(&console.session),
+        user,
+        LinkPurpose::Invitation,
+        true,
+    )
+    .await
+    {
+        Ok(issued) => show_link(console, user, &issued, Some(receipt)),
+        // The user was created anyway, and their page has a button that makes another link.
         Err(error) => {
             tracing::warn!(
                 error = error.message,
                 "the user was created, but the invitation link could not be created"
             );
-            see_other(&console.app.site().at(&page_of(user)))
+            see_other(&console.app.site().at(&user_page_path(user)))
         }
     }
 }
 
-/// Refuses a helper who may not make a link for this person.
+/// Refuses a helper who may not make a link for this user.
 fn authorize(console: &Console, name: &str) -> Result<(), Response> {
     let view = console.view();
     if view.may_let_in(&console.session.user, name) {
@@ -118,7 +128,7 @@ fn confirmation_page<'a>(
     };
     Ok(ConfirmActionPage {
         warning: None,
-        basis: Snapshot::of_user(&view, user).basis(),
+        basis: Snapshot::of_user(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline,
         points: vec![lead],
@@ -126,23 +136,23 @@ fn confirmation_page<'a>(
         button: text.make_link(),
         is_final: false,
         address: site.at(&format!("{}/link", user_path(user))),
-        back: site.at(&page_of(user)),
+        back: site.at(&user_page_path(user)),
         problem,
     })
 }
 
-pub(super) fn show(
+pub(super) fn show_link(
     console: &Console,
     user: &str,
     IssuedLink { address, expires, mailed_to }: &IssuedLink,
     receipt: Option<&Receipt>,
 ) -> Response {
     let (view, frame) = (console.view(), console.frame(MenuItem::People, ""));
-    let lacks = receipt.map(|receipt| replication_status::lacking(&view, receipt));
+    let lacks = receipt.map(|receipt| replication_status::encode_pending_nodes(&view, receipt));
     render(&NewLinkPage {
         name: display_name(&view, user),
         user,
-        page: page_of(user),
+        page: user_page_path(user),
         link: address.as_deref().map(String::as_str),
         until: frame.time(*expires),
         mailed_to: mailed_to.as_deref(),

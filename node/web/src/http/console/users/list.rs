@@ -4,18 +4,18 @@ use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_api::bulk::ORDERS;
+use symbolon_api::bulk::SORT_ORDERS;
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::name::normalize_name;
 use symbolon_core::state::{CollectionValue, Group, View};
 
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, parameter};
+use super::super::{Console, query_param};
 use super::bulk::checkbox_value;
 use super::bulk_pages::{ACTIONS, action_label, outcome_label};
 use super::filter::{MAX_EXAMINED, Matches, SIGNED_IN, UserListFilter};
-use super::{display_name, page_of, sign_in_methods, url_encode, why};
+use super::{display_name, sign_in_methods, url_encode, user_page_path, why};
 use crate::http::account::date_element;
 use crate::http::middleware::read::FormFields;
 use crate::http::pages::response::render;
@@ -34,12 +34,12 @@ struct ListPage<'a> {
     frame: Frame,
     wanted: &'a UserListFilter,
     people: Vec<UserListRow<'a>>,
-    /// Whether the index of signed-in people is still being built.
+    /// Whether the index of signed-in users is still being built.
     is_looking: bool,
     groups: Vec<&'a str>,
     /// The groups whose names match the search, each with the link to its members.
     called_groups: Vec<(&'a str, String)>,
-    /// The link to the next page of people.
+    /// The link to the next page of users.
     next: Option<String>,
     /// The link to the page that looks up a name in the directory, if no user here matches.
     in_directory: Option<String>,
@@ -51,10 +51,10 @@ struct ListPage<'a> {
 }
 
 /// An option of a `select` element: its value, its label, and whether it is selected.
-type Choice<'a> = (&'static str, SafeHtml<'a>, bool);
+type SelectOption<'a> = (&'static str, SafeHtml<'a>, bool);
 
 impl ListPage<'_> {
-    fn statuses(&self) -> Vec<Choice<'_>> {
+    fn statuses(&self) -> Vec<SelectOption<'_>> {
         let (text, bulk) = (&self.frame.text.people, &self.frame.text.bulk);
         let label = |status| match status {
             UserStatus::Active => text.active(),
@@ -70,13 +70,13 @@ impl ListPage<'_> {
         all.into_iter().map(|(name, label)| (name, label, name == self.wanted.state)).collect()
     }
 
-    fn orders(&self) -> Vec<Choice<'_>> {
+    fn orders(&self) -> Vec<SelectOption<'_>> {
         let text = &self.frame.text.bulk;
         let labels = [text.by_username(), text.by_name(), text.by_oldest_sign_in(), text.by_latest_sign_in()];
-        ORDERS.into_iter().zip(labels).map(|(name, label)| (name, label, name == self.wanted.sort)).collect()
+        SORT_ORDERS.into_iter().zip(labels).map(|(name, label)| (name, label, name == self.wanted.sort)).collect()
     }
 
-    fn actions(&self) -> Vec<Choice<'_>> {
+    fn actions(&self) -> Vec<SelectOption<'_>> {
         ACTIONS.map(|name| (name, action_label(&self.frame.text, name), self.form.get("action") == Some(name))).into()
     }
 
@@ -126,26 +126,26 @@ fn is_disabled(view: &View, name: &str) -> bool {
 }
 
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
-    page(&console, &query.unwrap_or_default(), &FormFields::default(), String::new()).await
+    render_page(&console, &query.unwrap_or_default(), &FormFields::default(), String::new()).await
 }
 
 /// Shows the list again, with the selection of a refused bulk action.
-pub(super) async fn refused(console: &Console, form: &FormFields, problem: String) -> Response {
-    (StatusCode::BAD_REQUEST, page(console, form.get("filter").unwrap_or_default(), form, problem).await)
+pub(super) async fn show_bulk_error(console: &Console, form: &FormFields, problem: String) -> Response {
+    (StatusCode::BAD_REQUEST, render_page(console, form.get("filter").unwrap_or_default(), form, problem).await)
         .into_response()
 }
 
-async fn page(console: &Console, query: &str, form: &FormFields, problem: String) -> Response {
+async fn render_page(console: &Console, query: &str, form: &FormFields, problem: String) -> Response {
     let (view, texts) = (console.view(), &*console.app.text);
     let wanted = UserListFilter::read(console, &view, query);
-    let mut notes = Vec::from_iter(parameter(query, "again").map(|_| ("interrupted", texts.bulk.interrupted())));
+    let mut notes = Vec::from_iter(query_param(query, "again").map(|_| ("interrupted", texts.bulk.interrupted())));
     notes.extend(wanted.is_inactive().then(|| ("inactive", texts.bulk.inactive_lead())));
-    let sorted = if wanted.sort.is_empty() { None } else { wanted.sorted(console, &view) };
+    let sorted = if wanted.sort.is_empty() { None } else { wanted.sorted_matches(console, &view) };
     notes.extend(
         (sorted.is_none() && !wanted.sort.is_empty()).then(|| ("unsorted", texts.bulk.unsorted(MAX_EXAMINED))),
     );
     let found = match sorted {
-        None if wanted.state == SIGNED_IN => wanted.signed_in(console, &view, PAGE_SIZE + 1).await,
+        None if wanted.state == SIGNED_IN => wanted.signed_in_matches(console, &view, PAGE_SIZE + 1).await,
         None => Some(wanted.scan(console, &view, &wanted.after, PAGE_SIZE + 1)),
         sorted => sorted,
     };
@@ -161,10 +161,11 @@ async fn page(console: &Console, query: &str, form: &FormFields, problem: String
         groups: view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(MAX_GROUP_SUGGESTIONS).collect(),
         called_groups: matching_groups(console, &view, &wanted),
         next: last.map(|last| wanted.page_after(last)),
-        in_directory: why::can_ask_directory(console, &view, &wanted.typed).then(|| why::page_of(&wanted.typed)),
+        in_directory: why::can_query_directory(console, &view, &wanted.typed)
+            .then(|| why::explanation_path(&wanted.typed)),
         notes,
         form,
-        problem: wanted.problem.as_ref().map_or(problem, |problem| texts.say(problem).into_owned()),
+        problem: wanted.problem.as_ref().map_or(problem, |problem| texts.localize_text(problem).into_owned()),
     })
 }
 
@@ -174,7 +175,7 @@ fn user_row<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Us
     groups.truncate(NAMED_GROUPS);
     let texts = &*console.app.text;
     UserListRow {
-        page: page_of(login_name),
+        page: user_page_path(login_name),
         name: display_name(view, login_name),
         login_name,
         groups,
@@ -182,12 +183,12 @@ fn user_row<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Us
         ways_in: sign_in_methods(console, view, login_name),
         is_disabled: is_disabled(view, login_name),
         last_sign_in: view.last_recorded_sign_in(login_name).map(|at| date_element(texts, at)),
-        invitation: PendingInvitation::of(view, login_name, console.app.now()).map(|pending| {
+        invitation: PendingInvitation::for_user(view, login_name, console.app.now()).map(|pending| {
             let status =
                 texts.bulk.invited_on(date_element(texts, pending.created), outcome_label(texts, pending.status));
             let problem = Some(&pending.record.problem).filter(|problem| !problem.is_empty() && console.is_admin());
             SafeHtml::join(
-                [status].into_iter().chain(problem.map(|problem| SafeHtml::escape(&texts.say(problem)))),
+                [status].into_iter().chain(problem.map(|problem| SafeHtml::escape(&texts.localize_text(problem)))),
                 " · ",
             )
         }),

@@ -5,7 +5,7 @@ use symbolon_core::state::{User, View};
 
 use super::super::Console;
 
-/// The most people to suggest when there is no unique match.
+/// The maximum number of users to suggest when there is no unique match.
 const MAX_SUGGESTIONS: usize = 10;
 
 /// The usernames that match an entered name.
@@ -16,8 +16,9 @@ pub(in crate::http::console) enum UserMatch {
     NotFound,
 }
 
-/// Finds a person by their sign-in name, or else by a unique full name or e-mail address. Failing that, suggests people
-/// whose names start with the text. If the text spells one user's username and another's full name, both are suggested.
+/// Finds a user by their sign-in name, or else by a unique full name or email address. Failing that, suggests users
+/// whose names start with the text. If the text spells one user's username and another's full name, both are
+/// suggested.
 pub(in crate::http::console) fn match_user(console: &Console, view: &View, typed: &str) -> UserMatch {
     let named = view.find_user(typed);
     // A suggestion is submitted as its exact username, and no display name competes with an address.

@@ -30,7 +30,7 @@ use symbolon_core::uri;
 
 use super::{Console, ConsoleUser};
 use crate::http::ApiError;
-use crate::http::console::routing::{Need, Routes, get};
+use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::sign_in_pages::sign_in_for;
 use crate::i18n::SafeHtml;
 
@@ -41,44 +41,64 @@ pub(super) use self::offboarding::actor_name;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/people", get(list::list, Need::VIEW_USERS))
+        .route("/ui/people", get(list::list, Requirement::VIEW_USERS))
         .merge(bulk::routes())
         .merge(import::routes())
         .merge(invitations::routes())
-        .route("/ui/people/new", get(invite::show_form, Need::VIEW.fresh()).post(invite::invite, Need::CHANGE))
-        .route("/ui/people/{name}", get(show::show, Need::VIEW_USERS))
+        .route(
+            "/ui/people/new",
+            get(invite::show_form, Requirement::VIEW.with_fresh_sign_in()).post(invite::invite, Requirement::CHANGE),
+        )
+        .route("/ui/people/{name}", get(show::show, Requirement::VIEW_USERS))
         // The trailing slash makes the page of a user called `new` reachable.
-        .route("/ui/people/{name}/", get(show::show, Need::VIEW_USERS))
-        .route("/ui/people/{name}/edit", get(edit::show, Need::VIEW).post(edit::save, Need::CHANGE))
-        .route("/ui/people/{name}/groups", get(show::show, Need::VIEW).post(show::change_groups, Need::CHANGE))
-        .route("/ui/people/{name}/claims", get(show::show, Need::VIEW).post(show::change_claim, Need::CHANGE))
-        .route("/ui/people/{name}/end", get(show::show, Need::VIEW).post(show::end_one, Need::CHANGE))
+        .route("/ui/people/{name}/", get(show::show, Requirement::VIEW_USERS))
+        .route("/ui/people/{name}/edit", get(edit::show, Requirement::VIEW).post(edit::save, Requirement::CHANGE))
+        .route(
+            "/ui/people/{name}/groups",
+            get(show::show, Requirement::VIEW).post(show::change_groups, Requirement::CHANGE),
+        )
+        .route(
+            "/ui/people/{name}/claims",
+            get(show::show, Requirement::VIEW).post(show::change_claim, Requirement::CHANGE),
+        )
+        .route(
+            "/ui/people/{name}/end",
+            get(show::show, Requirement::VIEW).post(show::end_session_or_access, Requirement::CHANGE),
+        )
         .route(
             "/ui/people/{name}/app-passwords",
-            get(show::show, Need::VIEW_USERS).post(app_passwords::revoke, Need::REVOKE_APP_PASSWORDS),
+            get(show::show, Requirement::VIEW_USERS).post(app_passwords::revoke, Requirement::REVOKE_APP_PASSWORDS),
         )
-        .route("/ui/people/{name}/why", get(why::show, Need::VIEW_USERS).post(why::remove_denial, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/why",
+            get(why::show, Requirement::VIEW_USERS).post(why::remove_denial, Requirement::CHANGE),
+        )
         .route(
             "/ui/people/{name}/link",
-            get(link::confirm, Need::CREATE_LINKS.fresh()).post(link::submit, Need::CREATE_LINKS.fresh()),
+            get(link::show_confirmation, Requirement::CREATE_LINKS.with_fresh_sign_in())
+                .post(link::submit, Requirement::CREATE_LINKS.with_fresh_sign_in()),
         )
         .route(
             "/ui/people/{name}/enrollment-link",
-            get(enrolment::confirm, Need::VIEW.fresh()).post(enrolment::submit, Need::CHANGE.fresh()),
+            get(enrolment::show_confirmation, Requirement::VIEW.with_fresh_sign_in())
+                .post(enrolment::submit, Requirement::CHANGE.with_fresh_sign_in()),
         )
         .route(
             "/ui/people/{name}/offboard",
-            get(offboarding::show, Need::VIEW).post(offboarding::submit, Need::CHANGE),
+            get(offboarding::show, Requirement::VIEW).post(offboarding::submit, Requirement::CHANGE),
         )
-        .route("/ui/people/{name}/{act}", get(actions::confirm, Need::VIEW).post(actions::submit, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/{act}",
+            get(actions::show_confirmation, Requirement::VIEW).post(actions::submit, Requirement::CHANGE),
+        )
 }
 
-pub(super) fn page_of(name: &str) -> String {
+pub(super) fn user_page_path(name: &str) -> String {
     let end = if name == "new" { "/" } else { "" };
     format!("{}{end}", user_path(name))
 }
 
-/// The URL prefix of all pages about a person.
+/// The URL prefix of all pages about a user.
 fn user_path(name: &str) -> String {
     format!("/ui/people/{}", url_encode(name))
 }
@@ -98,7 +118,7 @@ pub(super) fn confirmation_url(view: &View, name: &str, group: &str, belongs: bo
 }
 
 /// The URLs and labels of the pages that replace a user's exposed credentials.
-fn resets<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, SafeHtml<'a>)> {
+fn credential_reset_links<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, SafeHtml<'a>)> {
     let (text, exposure) = (&console.app.text.person, view.exposure(name).unwrap_or_default());
     let at = |page: &str| console.app.site().at(&format!("{}/{page}", user_path(name)));
     let password = (exposure.password && !is_in_directory(view, name)).then(|| (at("link"), text.new_password()));
@@ -110,7 +130,7 @@ fn exposure_warning(console: &Console, view: &View, name: &str) -> SafeHtml<'sta
     let text = &console.app.text.person;
     let accounts = view.exposure(name).filter(|it| !it.accounts.is_empty()).map(|_| text.exposed_accounts());
     let mut lines = Vec::from_iter([text.exposed()].into_iter().chain(accounts));
-    for (page, label) in resets(console, view, name) {
+    for (page, label) in credential_reset_links(console, view, name) {
         lines.push(SafeHtml::link(&page, &label.plain()));
     }
     SafeHtml::join(lines, "<br>")
@@ -130,7 +150,7 @@ fn user_not_found(name: &str) -> Response {
     ApiError::new(404, "not_found", format!("user {name:?} does not exist")).into_response()
 }
 
-/// A person's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
+/// A user's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
 fn sign_in_methods<'a>(reader: &'a ConsoleUser, view: &View, name: &str) -> Vec<SafeHtml<'a>> {
     let text = &reader.app.text.people;
     let password = view.credential(name).map(|credential| match credential.is_in_directory() {
@@ -151,7 +171,7 @@ fn sign_in_methods<'a>(reader: &'a ConsoleUser, view: &View, name: &str) -> Vec<
     password.into_iter().chain(passkey).chain(accounts).collect()
 }
 
-/// Whether the directory has the password of a person, so that no link changes it.
+/// Whether the directory has the password of a user, so that no link changes it.
 fn is_in_directory(view: &View, name: &str) -> bool {
     view.credential(name).is_some_and(Credential::is_in_directory)
 }
@@ -179,7 +199,7 @@ impl FormProblem {
     }
 
     /// Assigns the error to its field, if that is one of `fields`.
-    fn of(error: &ApiError, fields: &[&str]) -> FormProblem {
+    fn from_error(error: &ApiError, fields: &[&str]) -> FormProblem {
         match error.reason.field.as_deref().zip(error.problem_of(fields)) {
             Some((field, text)) => FormProblem::new(field, text.to_owned()),
             _ => FormProblem::new("", error.message.clone()),

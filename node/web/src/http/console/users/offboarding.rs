@@ -17,15 +17,15 @@ use super::super::audit_format::AuditFormatter;
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, browser_zone};
 use super::actions::{last_administrator_warning, sign_out_effects};
-use super::{display_name, page_of, user_not_found, user_path};
+use super::{display_name, user_not_found, user_page_path, user_path};
 use crate::http::account::time_element;
 use crate::http::admin::Admin;
-use crate::http::edit_form::{self, Edit, FormBaseline, Snapshot};
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
 
-/// The most apps on a user's page. The API lists all.
+/// The maximum number of apps on a user's page. The API lists all.
 const MAX_APPS: usize = 100;
 
 #[derive(Template)]
@@ -58,7 +58,7 @@ impl<'a> OffboardingSummary<'a> {
         let text = &console.app.text.offboarding;
         let is_disabled = view.user(user).is_some_and(|known| known.is_disabled);
         let apps = if is_disabled { view.apps_to_clean_up(user) } else { Vec::new() };
-        let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::of(app.client) {
+        let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::for_client(app.client) {
             AppSessionEnd::Notified => text.notified(),
             AppSessionEnd::NextRequest => text.next_request(),
             AppSessionEnd::TokenExpiry => text.token_expiry(),
@@ -80,7 +80,7 @@ impl<'a> OffboardingSummary<'a> {
 
 /// An actor's name, as the audit page shows it.
 pub(in crate::http::console) fn actor_name(console: &Console, view: &View, actor: &str) -> String {
-    AuditFormatter { view, text: &console.app.text, root: "" }.actor(actor)
+    AuditFormatter { view, text: &console.app.text, root: "" }.actor_name(actor)
 }
 
 pub(super) fn schedule_note<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
@@ -90,10 +90,16 @@ pub(super) fn schedule_note<'a>(console: &'a Console, view: &View, user: &str) -
 
 /// A form must not replace or cancel a schedule that it did not show.
 pub(super) fn snapshot(view: &View, user: &str) -> Snapshot {
-    Snapshot::of_user(view, user).assuming("offboarding", view.offboarding_schedule(user).map(|pending| pending.at))
+    Snapshot::of_user(view, user)
+        .with_assumption("offboarding", view.offboarding_schedule(user).map(|pending| pending.at))
 }
 
-fn page<'a>(console: &'a Console, view: &'a View, user: &'a str, zone: &Zone) -> Result<OffboardPage<'a>, Response> {
+fn build_page<'a>(
+    console: &'a Console,
+    view: &'a View,
+    user: &'a str,
+    zone: &Zone,
+) -> Result<OffboardPage<'a>, Response> {
     view.user(user).ok_or_else(|| user_not_found(user))?;
     let (text, frame) = (&console.app.text, console.frame(MenuItem::People, ""));
     let mut effects = vec![text.offboarding.lead()];
@@ -105,14 +111,14 @@ fn page<'a>(console: &'a Console, view: &'a View, user: &'a str, zone: &Zone) ->
     let warnings = [own_account, last_administrator_warning(console, view, user), schedule_note(console, view, user)];
     Ok(OffboardPage {
         name: display_name(view, user),
-        back: frame.at(&page_of(user)),
+        back: frame.at(&user_page_path(user)),
         address: frame.at(&format!("{}/offboard", user_path(user))),
         warnings: warnings.into_iter().flatten().collect(),
         effects,
         zone: zone.name(),
         typed: view.offboarding_schedule(user).map(|pending| zone.format_local(pending.at)).unwrap_or_default(),
         problem: String::new(),
-        basis: snapshot(view, user).basis(),
+        basis: snapshot(view, user).baseline(),
         frame,
     })
 }
@@ -123,7 +129,7 @@ pub(super) async fn show(
     headers: HeaderMap,
 ) -> Result<Response, Response> {
     let view = console.view();
-    Ok(render(&page(&console, &view, &name, &browser_zone(&headers))?))
+    Ok(render(&build_page(&console, &view, &name, &browser_zone(&headers))?))
 }
 
 pub(super) async fn submit(
@@ -134,14 +140,14 @@ pub(super) async fn submit(
     let reported = browser_zone(request.headers());
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     // The browser may have reported another zone since the page named this one.
-    let zone = form.get("zone").and_then(Zone::named).unwrap_or(reported);
+    let zone = form.get("zone").and_then(Zone::from_name).unwrap_or(reported);
     let (object, save) = (EditTarget::User(name.clone()), |edit| save(&console, &name, &zone, edit));
     Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, &name)), save).await)
 }
 
-async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<Edit>) -> Result<Response, Response> {
+async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let (name, by) = (user.to_owned(), Actor::User(console.session.user.clone()));
-    let (admin, wait) = (Admin::of(&console.session), Wait::default().or_brief());
+    let (admin, wait) = (Admin::from_session(&console.session), WaitParams::default().or_brief());
     let typed = edit.form.get("at").unwrap_or_default();
     let postpones = |at: Wall| edit.view.offboarding_schedule(user).is_some_and(|pending| pending.at < at);
     let saved = if edit.form.get("when") == Some("now") && typed.is_empty() {
@@ -159,11 +165,15 @@ async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<Edit>) -> Re
         Err(console.app.text.offboarding.invalid_time().plain())
     };
     Ok(match saved {
-        Ok(((), receipt)) => console.done(&page_of(user), "saved", &receipt),
+        Ok(((), receipt)) => console.redirect_done(&user_page_path(user), "saved", &receipt),
         Err(message) => {
             let problem =
                 message.strip_prefix("at: ").or(message.strip_prefix("user: ")).unwrap_or(&message).to_owned();
-            reject_form(&OffboardPage { typed: typed.to_owned(), problem, ..page(console, &edit.view, user, zone)? })
+            reject_form(&OffboardPage {
+                typed: typed.to_owned(),
+                problem,
+                ..build_page(console, &edit.view, user, zone)?
+            })
         }
     })
 }

@@ -16,14 +16,14 @@ use super::super::frame::{Frame, MenuItem};
 use super::list::MAX_GROUP_SUGGESTIONS;
 use super::offboarding::OffboardingSummary;
 use super::{
-    confirmation_url, display_name, exposure_warning, help_desk, is_in_directory, page_of, resets, sign_in_methods,
-    user_not_found, user_path, why,
+    confirmation_url, credential_reset_links, display_name, exposure_warning, help_desk, is_in_directory,
+    sign_in_methods, user_not_found, user_page_path, user_path, why,
 };
 use crate::http::account::app_passwords::{self, AppPasswordRow};
-use crate::http::account::{AuthorizedAppRow, SessionRow, apps, session_row};
-use crate::http::edit_form::{self, Edit};
+use crate::http::account::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};
+use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::login::session::session_id;
-use crate::http::middleware::read::{self, PathParams, Wait};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::i18n::SafeHtml;
 
@@ -36,16 +36,16 @@ struct UserPage<'a> {
     sub: String,
     name: &'a str,
     login_name: &'a str,
-    /// The URL prefix of all pages about this person.
+    /// The URL prefix of all pages about this user.
     base: String,
     is_protected: bool,
-    /// Whether the person's e-mail address is verified.
+    /// Whether the user's email address is verified.
     is_confirmed: bool,
-    /// Whether a link mailed to the person verifies their address.
+    /// Whether a link mailed to the user verifies their address.
     is_mailed: bool,
-    /// The person's sign-in methods; empty if they never signed in.
+    /// The user's sign-in methods; empty if they never signed in.
     ways_in: Vec<SafeHtml<'a>>,
-    /// Why the person cannot sign in although they are not disabled.
+    /// Why the user cannot sign in although they are not disabled.
     locked_out: Option<SafeHtml<'a>>,
     is_in_directory: bool,
     has_factors: bool,
@@ -65,7 +65,7 @@ struct UserPage<'a> {
     apps: Vec<AuthorizedAppRow<'a>>,
     app_passwords: Vec<AppPasswordRow<'a>>,
     usable: UsableApps<'a>,
-    /// Ids and names of apps, to ask whether the person may use one.
+    /// Ids and names of apps, to ask whether the user may use one.
     all_apps: Vec<(&'a str, &'a str)>,
     groups: Vec<&'a str>,
     other_groups: Vec<&'a str>,
@@ -84,11 +84,17 @@ pub(super) async fn show(
         return help_desk::show(&console, &name).await;
     }
     let view = console.view();
-    let page = page(&console, &view, &name, &query.unwrap_or_default()).await.ok_or_else(|| user_not_found(&name))?;
+    let page =
+        build_page(&console, &view, &name, &query.unwrap_or_default()).await.ok_or_else(|| user_not_found(&name))?;
     Ok(render(&page))
 }
 
-async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, query: &str) -> Option<UserPage<'a>> {
+async fn build_page<'a>(
+    console: &'a Console,
+    view: &'a View,
+    login_name: &'a str,
+    query: &str,
+) -> Option<UserPage<'a>> {
     let locked_out = why::lockout_reason(console, view, login_name).await;
     let (person, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(MenuItem::People, query));
     let groups: Vec<&str> = view.groups_of(login_name).collect();
@@ -113,15 +119,15 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
             .withholds_role(login_name, view.admin_group())
             .then(|| exposure_warning(console, view, login_name)),
         has_withheld_role: view.has_withheld_role(login_name),
-        resets: resets(console, view, login_name),
+        resets: credential_reset_links(console, view, login_name),
         last_sign_in: view.last_recorded_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
         imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| session_row(text, session, &console.session)).collect(),
-        usable: UsableApps::of(view, login_name),
-        all_apps: why::apps(view),
-        apps: apps(text, view, login_name, console.app.now()),
+        usable: UsableApps::for_user(view, login_name),
+        all_apps: why::app_choices(view),
+        apps: authorized_app_rows(text, view, login_name, console.app.now()),
         app_passwords: app_passwords::rows(text, view, login_name, console.app.now()),
         other_groups: others.take(MAX_GROUP_SUGGESTIONS).map(|group| view.group_name(group)).collect(),
         groups,
@@ -132,7 +138,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
 }
 
 /// Ends one session, or revokes one app's access.
-pub(super) async fn end_one(
+pub(super) async fn end_session_or_access(
     console: Console,
     PathParams(name): PathParams,
     request: Request,
@@ -140,18 +146,18 @@ pub(super) async fn end_one(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     if let Some(client) = form.get("app") {
         let receipt = console.revoke_access(name.clone(), client.to_owned()).await?;
-        return Ok(console.done(&page_of(&name), "saved", &receipt));
+        return Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt));
     }
     let Some(sid) = session_id(form.get("session").unwrap_or_default()) else {
-        return Ok(see_other(&console.app.site().at(&page_of(&name))));
+        return Ok(see_other(&console.app.site().at(&user_page_path(&name))));
     };
-    match console.change(EndListedSession { user: name.clone(), sid }, &Wait::default()).await {
+    match console.apply_change(EndListedSession { user: name.clone(), sid }, &WaitParams::default()).await {
         Ok(((), receipt)) => {
             console.app.notify_logout(sid);
-            Ok(console.done(&page_of(&name), "saved", &receipt))
+            Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt))
         }
         // The session had already ended.
-        Err(error) if error.error == "not_found" => Ok(see_other(&console.app.site().at(&page_of(&name)))),
+        Err(error) if error.error == "not_found" => Ok(see_other(&console.app.site().at(&user_page_path(&name)))),
         Err(error) => Err(error.into_response()),
     }
 }
@@ -166,7 +172,7 @@ fn find_group(view: &View, typed: &str) -> Option<String> {
     all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
 }
 
-/// Adds a person to a group, or removes them. A change of administrators is confirmed on a separate page.
+/// Adds a user to a group, or removes them. A change of administrators is confirmed on a separate page.
 pub(super) async fn change_groups(
     console: Console,
     PathParams(name): PathParams,
@@ -188,16 +194,16 @@ pub(super) async fn change_groups(
     }
     let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
-            let page = page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
+            let page = build_page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
             Ok(reject_form(&UserPage { problem: error.message, ..page }))
         }
     }
 }
 
-/// Changes one claim of the person's own.
+/// Changes one of the user's own claims.
 pub(super) async fn change_claim(
     console: Console,
     PathParams(name): PathParams,
@@ -209,14 +215,14 @@ pub(super) async fn change_claim(
     Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
 }
 
-async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+async fn save_claim(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     claims::check_freshness(console, &edit)?;
-    let question = EditUser { name: name.to_owned(), profile: claims::change(&edit.form), password: None };
+    let question = EditUser { name: name.to_owned(), profile: claims::claim_change(&edit.form), password: None };
     match console.save(&edit, question).await {
-        Ok(((), receipt)) => Ok(console.done(&page_of(name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_done(&user_page_path(name), "saved", &receipt)),
         Err(error) => {
-            let page = page(console, &edit.view, name, "").await.ok_or_else(|| user_not_found(name))?;
-            Ok(reject_form(&UserPage { claims: page.claims.refused(&edit, &error), ..page }))
+            let page = build_page(console, &edit.view, name, "").await.ok_or_else(|| user_not_found(name))?;
+            Ok(reject_form(&UserPage { claims: page.claims.with_error(&edit, &error), ..page }))
         }
     }
 }

@@ -11,9 +11,9 @@ use symbolon_core::state::{Client, DenialReason, Enrolment, PasskeyLockout, View
 
 use super::super::apps::{inaccessible_apps, set_denial};
 use super::super::audit_format::url_safe;
-use super::super::cluster::clock;
+use super::super::cluster::format_time;
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, parameter};
+use super::super::{Console, query_param};
 use super::{display_name, is_in_directory, sign_in_methods, url_encode, user_not_found, user_path};
 use crate::http::ApiError;
 use crate::http::account::time_element;
@@ -26,9 +26,9 @@ use crate::recipes::roles::missing_groups;
 
 /// The maximum number of apps offered for autocompletion.
 const MAX_APP_SUGGESTIONS: usize = 200;
-/// The most apps that are named as closed to a person.
+/// The maximum number of denied apps that are listed for a user.
 const NAMED_APPS: usize = 10;
-/// The most groups that are proposed, each with a button that adds the person.
+/// The maximum number of groups that are proposed, each with a button that adds the user.
 const PROPOSED_GROUPS: usize = 5;
 
 #[derive(Template)]
@@ -36,7 +36,7 @@ const PROPOSED_GROUPS: usize = 5;
 struct WhyPage<'a> {
     frame: Frame,
     name: &'a str,
-    /// The page of the person, if they have an account here.
+    /// The page of the user, if they have an account here.
     page: Option<String>,
     headline: SafeHtml<'a>,
     /// The message for an app name that matches no app.
@@ -46,14 +46,14 @@ struct WhyPage<'a> {
     apps: Vec<(&'a str, &'a str)>,
 }
 
-/// Whether a person has access, the reasons, and the remedies.
+/// Whether a user has access, the reasons, and the remedies.
 struct AccessVerdict<'a> {
     headline: SafeHtml<'a>,
     reasons: Vec<SafeHtml<'a>>,
     remedies: Vec<AccessRemedy<'a>>,
 }
 
-/// A button that would give the person access.
+/// A button that would give the user access.
 struct AccessRemedy<'a> {
     label: SafeHtml<'a>,
     address: String,
@@ -106,7 +106,7 @@ fn recovery_codes_left(view: &View, name: &str) -> usize {
 }
 
 /// Ids and names of the first apps.
-pub(super) fn apps(view: &View) -> Vec<(&str, &str)> {
+pub(super) fn app_choices(view: &View) -> Vec<(&str, &str)> {
     view.all::<Client>("").take(MAX_APP_SUGGESTIONS).map(|(id, client)| (&**id, client.name.as_str())).collect()
 }
 
@@ -118,8 +118,8 @@ pub(in crate::http::console) fn find_app<'a>(view: &'a View, typed: &str) -> Opt
     by_id.or_else(|| named.next().filter(|_| named.next().is_none()))
 }
 
-/// The page that says why somebody cannot get in.
-pub(in crate::http::console) fn page_of(name: &str) -> String {
+/// The path of the page that explains why a user cannot sign in.
+pub(in crate::http::console) fn explanation_path(name: &str) -> String {
     format!("{}/why", user_path(name))
 }
 
@@ -129,10 +129,10 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
     let (view, query) = (console.view(), query.unwrap_or_default());
-    // Any name with which the person can sign in, or may have tried to, is accepted here too.
+    // Any name with which the user can sign in, or may have tried to, is accepted here too.
     let found = view.find_user(&name).or_else(|| view.find_by_unverified_address(&name));
     let name = found.map_or(name, |user| user.to_string());
-    let typed = parameter(&query, "app").map(|typed| typed.trim().to_owned());
+    let typed = query_param(&query, "app").map(|typed| typed.trim().to_owned());
     let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
     let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
     let is_here = view.user(&name).is_some();
@@ -144,12 +144,12 @@ pub(super) async fn show(
     Ok(render(&WhyPage {
         frame: console.frame(MenuItem::People, &query),
         name: display_name(&view, &name),
-        page: is_here.then(|| super::page_of(&name)),
+        page: is_here.then(|| super::user_page_path(&name)),
         headline,
         unknown_app,
         reasons,
         remedies,
-        apps: if console.is_admin() { apps(&view) } else { Vec::new() },
+        apps: if console.is_admin() { app_choices(&view) } else { Vec::new() },
     }))
 }
 
@@ -172,7 +172,8 @@ async fn of_user<'a>(
     let general = general.filter(|_| !(verdict.may_use() && verdict.needs_app_password));
     let is_repeated =
         |barred: &DenialReason| general.is_some() && matches!(barred, DenialReason::Disabled | DenialReason::Ended);
-    let denial = verdict.barred.filter(|it| !is_repeated(it)).map(|barred| explain(console, view, name, id, barred));
+    let denial =
+        verdict.barred.filter(|it| !is_repeated(it)).map(|barred| explain_denial(console, view, name, id, barred));
     let obstacle = verdict
         .obstacle
         .filter(|it| general.is_none() || SignInObstacle::of_account(view, name).as_ref() != Some(it));
@@ -194,7 +195,7 @@ async fn of_user<'a>(
 /// The verdict on a user who can sign in. A forgotten password is only a guess, so it follows the known causes.
 fn without_obstacle<'a>(console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
     let (text, shown) = (&console.app.text.why, display_name(view, name));
-    let (headline, reasons) = match closed_apps(console, view, name) {
+    let (headline, reasons) = match denied_app_links(console, view, name) {
         Some(apps) => (text.yes_but(shown), vec![text.closed_apps(apps)]),
         None => (text.yes(shown), Vec::new()),
     };
@@ -204,9 +205,9 @@ fn without_obstacle<'a>(console: &'a Console, view: &View, name: &str) -> Access
     verdict
 }
 
-/// The first apps that a person may not use, each as a link to the reason. `None` if there is none, and for helpers.
-fn closed_apps(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'static>> {
-    let page = console.app.site().at(&page_of(name));
+/// The first apps that a user may not use, each as a link to the reason. `None` if there is none, and for helpers.
+fn denied_app_links(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'static>> {
+    let page = console.app.site().at(&explanation_path(name));
     let mut closed = inaccessible_apps(view, name).filter(|_| console.is_admin());
     let link = |(id, app)| SafeHtml::link(&format!("{page}?app={}", url_safe(id)), app);
     let mut links: Vec<SafeHtml<'_>> = closed.by_ref().take(NAMED_APPS).map(link).collect();
@@ -214,25 +215,25 @@ fn closed_apps(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'s
     (!links.is_empty()).then(|| SafeHtml::join(links, ", "))
 }
 
-/// Whether the directory can be asked about somebody of this name, who has no account here.
-pub(super) fn can_ask_directory(console: &Console, view: &View, name: &str) -> bool {
+/// Whether the directory can be queried for a user with this name, who has no account here.
+pub(super) fn can_query_directory(console: &Console, view: &View, name: &str) -> bool {
     let has_apps = view.all::<Client>("").next().is_some();
     console.is_admin() && view.directory().is_some() && has_apps && !name.is_empty() && view.find_user(name).is_none()
 }
 
-/// The verdict for a person who never signed in here and may exist only in the directory.
+/// The verdict for a user who never signed in here and may exist only in the directory.
 async fn of_directory_user<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
     app: Option<(&str, &str)>,
 ) -> Result<AccessVerdict<'a>, Response> {
-    // Any app will do to find out whether the directory has the person.
+    // Any app will do to find out whether the directory has the user.
     let any = || view.all::<Client>("").next().map(|(id, client)| (&**id, client.name.as_str()));
-    let asked = app.or_else(any).filter(|_| can_ask_directory(console, view, name));
+    let asked = app.or_else(any).filter(|_| can_query_directory(console, view, name));
     let Some((id, _)) = asked else { return Err(user_not_found(name)) };
     let text = &console.app.text.why;
-    let explained = |barred| explain(console, view, name, id, barred);
+    let explained = |barred| explain_denial(console, view, name, id, barred);
     let AccessExplanation { barred, obstacle, .. } = check_access(console, name, id).await?;
     let (headline, (reason, remedies)) = match (barred, app) {
         (Some(barred @ (DenialReason::Unknown | DenialReason::Ended)), _) => (text.no(name), explained(barred)),
@@ -255,21 +256,21 @@ pub(in crate::http::console) async fn check_access(
 ) -> Result<AccessExplanation, Response> {
     let actor = Actor::User(console.session.user.clone());
     let question = ExplainAccess { user: user.to_owned(), client: client.to_owned() };
-    match console.app.ask(actor, question, None).await {
+    match console.app.execute(actor, question, None).await {
         Ok((Ok(verdict), _)) => Ok(verdict),
         Ok((Err(refusal), _)) => Err(ApiError::from(refusal).into_response()),
         Err(unavailable) => Err(unavailable_page(&console.app, &unavailable.to_string())),
     }
 }
 
-/// The button for a new link, unless only somebody else can restore the person's access.
+/// The button for a new link, unless only somebody else can restore the user's access.
 fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
     let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
     let address = || console.app.site().at(&format!("{}/link", user_path(name)));
     may.then(|| AccessRemedy::page(console.app.text.why.new_link(), address())).into_iter().collect()
 }
 
-/// The obstacle that keeps a person out of every app, if this node or the directory has one.
+/// The obstacle that keeps a user out of every app, if this node or the directory has one.
 async fn sign_in_obstacle<'a>(
     console: &'a Console,
     view: &View,
@@ -289,7 +290,7 @@ async fn is_locked_in_directory(console: &Console, view: &View, name: &str) -> b
     console.is_admin() && is_in_directory(view, name) && console.app.is_locked_in_directory(reader, name).await
 }
 
-/// One sentence on why a person can no longer sign in; `None` if no reason is found.
+/// One sentence on why a user can no longer sign in; `None` if no reason is found.
 pub(super) async fn lockout_reason<'a>(console: &'a Console, view: &View, name: &str) -> Option<SafeHtml<'a>> {
     let had_method = !sign_in_methods(console, view, name).is_empty() || view.passkey_lockout(name).is_some();
     let could = had_method && view.user(name).is_some_and(|user| !user.is_disabled);
@@ -321,7 +322,7 @@ fn local_obstacle<'a>(
         let remedy = AccessRemedy::page(text.create_link(), console.app.site().at(&address));
         return Some((text.why_needs_link(), console.is_admin().then_some(remedy).into_iter().collect()));
     }
-    let next = clock(&console.app.text, console.app.next_guess_at(name)?);
+    let next = format_time(&console.app.text, console.app.next_guess_at(name)?);
     let link = new_link(console, view, name);
     Some((if link.is_empty() { text.too_many_guesses(next) } else { text.too_many_or_link(next) }, link))
 }
@@ -337,12 +338,12 @@ fn explain_obstacle<'a>(
         SignInObstacle::UnusablePasskeys(_) => (text.why.unusable_passkeys(), new_link(console, view, name)),
         SignInObstacle::NoFactorLeft(_) => (text.why.no_factor_left(), Vec::new()),
         SignInObstacle::PasswordConflict(_) => (text.why.two_passwords(), new_link(console, view, name)),
-        other => (text.why.refused(SafeHtml::with_code(&text.say(&other.to_string()))), Vec::new()),
+        other => (text.why.refused(SafeHtml::with_code(&text.localize_text(&other.to_string()))), Vec::new()),
     }
 }
 
-/// The reason why somebody may not use an app, and what would change that.
-fn explain<'a>(
+/// The reason why a user may not use an app, and what would change that.
+fn explain_denial<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
@@ -362,7 +363,7 @@ fn explain<'a>(
                 true => text.kept_out(),
                 false => text.kept_out_by(by, time_element(&console.app.text, since)),
             };
-            let (address, field) = (site.at(&page_of(name)), Some(("app", id.to_owned())));
+            let (address, field) = (site.at(&explanation_path(name)), Some(("app", id.to_owned())));
             (reason, vec![AccessRemedy { label: text.let_in(), address, field }])
         }
         DenialReason::Unreadable => (text.unreadable(), Vec::new()),
@@ -374,7 +375,7 @@ fn explain<'a>(
                 field: Some(("join", group.clone())),
             };
             let all: Vec<&str> = groups.iter().map(|group| view.group_name(group)).collect();
-            // A person without an account gets their first groups from the directory, so none are proposed.
+            // A user without an account gets their first groups from the directory, so none are proposed.
             let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
             let remedies = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), remedies)
@@ -388,7 +389,7 @@ fn explain<'a>(
     }
 }
 
-/// Lifts the denial that kept a person out of an app.
+/// Lifts the denial that kept a user out of an app.
 pub(super) async fn remove_denial(
     console: Console,
     PathParams(name): PathParams,
@@ -396,7 +397,7 @@ pub(super) async fn remove_denial(
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     match set_denial(&console, &name, form.get("app").unwrap_or_default(), false).await {
-        Ok(receipt) => Ok(console.done(&super::page_of(&name), "saved", &receipt)),
+        Ok(receipt) => Ok(console.redirect_done(&super::user_page_path(&name), "saved", &receipt)),
         Err(error) => Err(error.into_response()),
     }
 }

@@ -32,7 +32,7 @@ impl App {
 
 const UNAVAILABLE: &str = "the node's store is unavailable";
 
-pub(super) async fn answer(app: &App, query: &Query) -> Result<Vec<u8>, String> {
+pub(super) async fn handle_query(app: &App, query: &Query) -> Result<Vec<u8>, String> {
     let RepairRequest { entries, ranges } =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     let (own, mut keys) = (app.handle.view().identity.node, Vec::new());

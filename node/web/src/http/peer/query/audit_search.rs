@@ -12,7 +12,7 @@ use crate::http::admin::cluster_audit::AuditRequest;
 pub(crate) const KIND: &str = "trail";
 
 /// Returns as many of the latest entries as fit in one response.
-pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
+pub(super) async fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let mut request: AuditRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     request.limit = request.limit.min(MAX_LINES);

@@ -10,7 +10,7 @@ use crate::http::App;
 pub(super) use symbolon_server_base::certificate::QUERY_KIND as KIND;
 
 /// Signs the certificate, if this node has the CA key.
-pub(super) fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
+pub(super) fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let request: CertificateRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     let view = app.handle.view();

@@ -18,11 +18,11 @@ pub(in crate::http) struct IssuerResponse {
 }
 
 impl IssuerResponse {
-    pub(in crate::http) fn local(app: &App) -> IssuerResponse {
+    pub(in crate::http) fn for_this_node(app: &App) -> IssuerResponse {
         IssuerResponse { issuer: app.handle.view().config.issuer.clone(), place: app.issuer_place.clone() }
     }
 }
 
-pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(&IssuerResponse::local(app)).map_err(|problem| problem.to_string())
+pub(super) fn handle_query(app: &App) -> Result<Vec<u8>, String> {
+    serde_json::to_vec(&IssuerResponse::for_this_node(app)).map_err(|problem| problem.to_string())
 }

@@ -39,14 +39,14 @@ type QueryOutcome = Option<Result<Vec<u8>, String>>;
 /// Calls the handler for the query's kind.
 async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
-        audit_search::KIND => Some(audit_search::answer(app, query).await),
-        acme::KIND => Some(acme::answer(app, query)),
-        audit::KIND => Some(audit::answer(app, query).await),
-        certificate::KIND => Some(certificate::answer(app, query)),
-        issuer::KIND => Some(issuer::answer(app)),
-        policies::KIND => Some(policies::answer(app)),
-        readiness::KIND => Some(readiness::answer(app)),
-        settings_test::KIND => Some(settings_test::answer(app, query).await),
+        audit_search::KIND => Some(audit_search::handle_query(app, query).await),
+        acme::KIND => Some(acme::handle_query(app, query)),
+        audit::KIND => Some(audit::handle_query(app, query).await),
+        certificate::KIND => Some(certificate::handle_query(app, query)),
+        issuer::KIND => Some(issuer::handle_query(app)),
+        policies::KIND => Some(policies::handle_query(app)),
+        readiness::KIND => Some(readiness::handle_query(app)),
+        settings_test::KIND => Some(settings_test::handle_query(app, query).await),
         _ => None,
     }
 }
@@ -56,15 +56,15 @@ async fn handle_query(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::is_type(request.headers(), FRAME_TYPE) {
+    if !read::has_content_type(request.headers(), FRAME_TYPE) {
         return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
     }
-    let received = app.uploads.receive(peer.ip(), request.into_body()).await?;
+    let received = app.uploads.receive_frame(peer.ip(), request.into_body()).await?;
     let query = app.members.read(&received.frame)?;
     let answer = dispatch(&app, &query).await;
     let answer =
         answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node does not support this kind of query"))?;
-    let frame = app.members.answer(&query, answer.as_deref().map_err(String::as_str))?;
+    let frame = app.members.encode_response(&query, answer.as_deref().map_err(String::as_str))?;
     let mut response = frame.into_response();
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));
     Ok(response)

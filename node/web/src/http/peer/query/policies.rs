@@ -2,9 +2,9 @@
 
 use crate::http::App;
 
-/// The name of this kind of question. The answer is the section as JSON, or `null`.
+/// The name of this query kind. The response is the section as JSON, or `null`.
 pub(crate) const KIND: &str = "policies";
 
-pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
+pub(super) fn handle_query(app: &App) -> Result<Vec<u8>, String> {
     serde_json::to_vec(&app.handle.view().config.policies).map_err(|problem| problem.to_string())
 }

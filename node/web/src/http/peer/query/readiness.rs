@@ -20,10 +20,10 @@ pub(in crate::http) struct NodeReport {
     pub trusted_certificate: bool,
 }
 
-pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
+pub(super) fn handle_query(app: &App) -> Result<Vec<u8>, String> {
     let report = NodeReport {
         readiness: ops::readiness(app),
-        last_backup_ms: ops::backups::last(app).map(|made| made.0),
+        last_backup_ms: ops::backups::last_backup_time(app).map(|time| time.0),
         trusted_certificate: app.tls.as_ref().is_some_and(|tls| tls.load().has_trusted_certificate(app.now())),
     };
     serde_json::to_vec(&report).map_err(|problem| problem.to_string())

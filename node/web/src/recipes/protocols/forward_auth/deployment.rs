@@ -8,7 +8,7 @@ use symbolon_core::state::{ProxyOrigin, is_public_path};
 use symbolon_core::uri;
 
 use crate::recipes::FilledSetting;
-use crate::recipes::protocols::Connection;
+use crate::recipes::protocols::ConnectedApp;
 use crate::recipes::quote::Syntax;
 
 /// The upstream of an app that has no `upstream_url`.
@@ -20,8 +20,9 @@ pub(super) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// Matches a path that is never public. The pattern must be applied without regard to case, and is valid in both RE2
 /// and PCRE.
-pub(super) static AMBIGUOUS: LazyLock<String> =
-    LazyLock::new(|| format!(r"{}|[\x00-\x1f]", literal(&AMBIGUOUS_PATH_PARTS.join("|")).replace('\\', r"\x5c")));
+pub(super) static AMBIGUOUS_PATH_PATTERN: LazyLock<String> = LazyLock::new(|| {
+    format!(r"{}|[\x00-\x1f]", escape_regex(&AMBIGUOUS_PATH_PARTS.join("|")).replace('\\', r"\x5c"))
+});
 /// Matches the lowercase names of the headers that a complete configuration removes from a client's request.
 pub(super) const RESERVED_HEADERS: &str = "^remote(?:[^a-z0-9]|(?:user|name|email|groups)$)";
 /// Matches adjacent cookies of Symbolon in a `Cookie` header, with their separators. A request can have several,
@@ -32,7 +33,7 @@ pub(super) const SITE_COOKIE: &str = "^(?:(?:__Host-)?symbolon_[^;]*;? *)+|(?:; 
 const MAX_LABEL_BYTES: usize = 32;
 
 /// An app, its sites and the nodes. No value has a character that needs quoting in a proxy's syntax.
-pub(super) struct Deployment {
+pub(super) struct ProxyDeployment {
     /// Identifies the app in file names.
     pub(super) label: String,
     /// The prefix of the names in the configuration. It is unique to the app, so that apps can share a proxy.
@@ -51,10 +52,10 @@ pub(super) struct Deployment {
     pub(super) reads_x_scheme: bool,
 }
 
-impl Deployment {
+impl ProxyDeployment {
     /// Validates all values again, because the CLI receives them from a node.
-    pub(super) fn of(connection: &Connection<'_>) -> Result<Deployment, String> {
-        let Connection { id, client, .. } = *connection;
+    pub(super) fn from_connection(connection: &ConnectedApp<'_>) -> Result<ProxyDeployment, String> {
+        let ConnectedApp { id, client, .. } = *connection;
         let unusable = |value: &str| format!("{value:?} cannot be written into a proxy configuration");
         let origin = |text: &str| ProxyOrigin::parse(text).ok_or_else(|| unusable(text));
         let server = |text: &str| match origin(text)? {
@@ -74,8 +75,8 @@ impl Deployment {
             nodes.retain(|node| node.is_tls);
         }
         let scheme = connection.issuer.split(':').next().unwrap_or_default();
-        let label = label(id);
-        Ok(Deployment {
+        let label = short_label(id);
+        Ok(ProxyDeployment {
             name: format!("symbolon-{label}"),
             label,
             endpoint: format!("/forward-auth/{}", uri::encode(id)),
@@ -94,7 +95,7 @@ impl Deployment {
     }
 
     /// A proxy's directive that sets `X-Scheme`, or nothing if the app does not need it.
-    pub(super) fn x_scheme<'a>(&self, directive: &'a str) -> &'a str {
+    pub(super) fn x_scheme_directive<'a>(&self, directive: &'a str) -> &'a str {
         if self.reads_x_scheme { directive } else { "" }
     }
 
@@ -105,7 +106,7 @@ impl Deployment {
 
     /// How often a proxy tries to reach a node. Concurrent requests share the rotation, so one request may be sent to
     /// the same node twice.
-    pub(super) fn attempts(&self) -> String {
+    pub(super) fn max_attempts(&self) -> String {
         (2 * self.nodes.len()).to_string()
     }
 
@@ -120,16 +121,17 @@ impl Deployment {
     }
 
     /// The sites, grouped by their scheme and port. No group is empty.
-    pub(super) fn listeners(&self) -> Vec<Vec<&ProxyOrigin>> {
+    pub(super) fn sites_by_listener(&self) -> Vec<Vec<&ProxyOrigin>> {
         let mut sites: Vec<&ProxyOrigin> = self.sites.iter().collect();
         sites.sort_by_key(|site| (site.port, site.is_tls));
         sites.chunk_by(|one, other| (one.port, one.is_tls) == (other.port, other.is_tls)).map(<[_]>::to_vec).collect()
     }
 
     /// A pattern that matches a whole public path, without the query; `None` if the app has none. It must be combined
-    /// with [`AMBIGUOUS`].
+    /// with [`AMBIGUOUS_PATH_PATTERN`].
     pub(super) fn public_pattern(&self) -> Option<String> {
-        let pattern = |path: &String| format!("{}{}", literal(path), if path.ends_with('/') { "[^?]*" } else { "" });
+        let pattern =
+            |path: &String| format!("{}{}", escape_regex(path), if path.ends_with('/') { "[^?]*" } else { "" });
         let patterns: Vec<String> = self.public_paths.iter().map(pattern).collect();
         (!patterns.is_empty()).then(|| format!("(?:{})", patterns.join("|")))
     }
@@ -137,7 +139,7 @@ impl Deployment {
 
 /// The ID itself if it is short and plain. Any other ID is abbreviated, and stays unique through its hash. A label has
 /// no dots, and an underscore only before a hash.
-fn label(id: &str) -> String {
+fn short_label(id: &str) -> String {
     let is_plain = |char: &char| char.is_ascii_lowercase() || char.is_ascii_digit() || *char == '-';
     let plain: String = id.chars().filter(is_plain).take(MAX_LABEL_BYTES).collect();
     if plain == id {
@@ -148,20 +150,20 @@ fn label(id: &str) -> String {
 }
 
 /// A pattern that matches a validated path or DNS name.
-pub(super) fn literal(text: &str) -> String {
+pub(super) fn escape_regex(text: &str) -> String {
     text.replace('.', "[.]")
 }
 
 /// A pattern that matches the hosts of a site.
 pub(super) fn host_pattern(site: &ProxyOrigin) -> String {
     match site.wildcard_domain() {
-        Some(domain) => format!("[^.]+[.]{}", literal(domain)),
-        None => literal(&site.host.replace('[', r"\[")),
+        Some(domain) => format!("[^.]+[.]{}", escape_regex(domain)),
+        None => escape_regex(&site.host.replace('[', r"\[")),
     }
 }
 
 /// The host and port, even if the port is the default.
-pub(super) fn socket(origin: &ProxyOrigin) -> String {
+pub(super) fn host_and_port(origin: &ProxyOrigin) -> String {
     format!("{}:{}", origin.host, origin.port)
 }
 
@@ -170,21 +172,21 @@ pub(super) fn scheme(origin: &ProxyOrigin) -> &'static str {
 }
 
 pub(super) fn url(origin: &ProxyOrigin) -> String {
-    format!("{}://{}", scheme(origin), socket(origin))
+    format!("{}://{}", scheme(origin), host_and_port(origin))
 }
 
 /// The host and port as a browser sends them in `Host`.
 pub(super) fn authority(origin: &ProxyOrigin) -> String {
-    uri::without_default_port(scheme(origin), &socket(origin)).to_owned()
+    uri::without_default_port(scheme(origin), &host_and_port(origin)).to_owned()
 }
 
-pub(super) fn lines(lines: impl IntoIterator<Item = String>) -> String {
+pub(super) fn join_lines(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().collect::<Vec<_>>().join("\n")
 }
 
 /// Replaces each `<<name>>` in a template. A placeholder on a line of its own stands for any number of lines, which
 /// get its indentation.
-pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {
+pub(super) fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
     let values: Vec<(String, &str)> = values.iter().map(|(name, value)| (format!("<<{name}>>"), *value)).collect();
     let mut text = String::new();
     for line in template.lines() {
@@ -203,6 +205,6 @@ pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {
 }
 
 /// A file, or a part of one, to put at this path.
-pub(super) fn file(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
+pub(super) fn file_setting(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
     FilledSetting { place: path.into(), syntax, text, fields: Vec::new() }
 }

@@ -1,25 +1,28 @@
-//! The configuration for Envoy's v3 API, with the `ext_authz` filter.
+//! Generates the forward auth configuration for Envoy's v3 API, with the `ext_authz` filter.
 
 use symbolon_core::state::ProxyOrigin;
 
-use super::deployment::{AMBIGUOUS, Deployment, SYSTEM_CA_FILE, authority, file, fill, lines, scheme, url};
+use super::deployment::{
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SYSTEM_CA_FILE, authority, file_setting, fill_template, join_lines,
+    scheme, url,
+};
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::Syntax;
 
-const BOOTSTRAP: &str = include_str!("../../../../recipes/proxies/envoy.yaml");
-const LISTENER: &str = include_str!("../../../../recipes/proxies/envoy-listener.yaml");
-const MIDDLEWARE: &str = include_str!("../../../../recipes/proxies/envoy-middleware.yaml");
-const ROUTE: &str = include_str!("../../../../recipes/proxies/envoy-route.yaml");
-const FILTERS: &str = include_str!("../../../../recipes/proxies/envoy-filters.yaml");
-const NODES: &str = include_str!("../../../../recipes/proxies/envoy-nodes.yaml");
+const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy.yaml");
+const LISTENER_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy-listener.yaml");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy-middleware.yaml");
+const ROUTE_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy-route.yaml");
+const FILTERS_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy-filters.yaml");
+const NODES_TEMPLATE: &str = include_str!("../../../../recipes/proxies/envoy-nodes.yaml");
 
-const INSPECTOR: &str = r#"listener_filters:
+const TLS_INSPECTOR: &str = r#"listener_filters:
   - name: envoy.filters.listener.tls_inspector
     typed_config:
       "@type": type.googleapis.com/envoy.extensions.filters.listener.tls_inspector.v3.TlsInspector"#;
 
 /// It does not offer HTTP/2, with which a browser may reuse the connection for a host of another filter chain.
-const CERTIFICATE: &str = r#"filter_chain_match:
+const CERTIFICATE_TEMPLATE: &str = r#"filter_chain_match:
   server_names: [<<hosts>>]
 transport_socket:
   name: envoy.transport_sockets.tls
@@ -30,7 +33,7 @@ transport_socket:
         - certificate_chain: {filename: /etc/ssl/apps/<<label>>.pem}
           private_key: {filename: /etc/ssl/apps/<<label>>.key}"#;
 
-const UNCHECKED: &str = r#"envoy.filters.http.ext_authz:
+const DISABLE_EXT_AUTHZ: &str = r#"envoy.filters.http.ext_authz:
   "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
   disabled: true"#;
 
@@ -41,7 +44,7 @@ if not headers:get("symbolon-result") then
 end"#;
 
 /// One route per path, because Envoy limits the size of a regular expression.
-const PUBLIC: &str = r#"- match:
+const PUBLIC_ROUTE_TEMPLATE: &str = r#"- match:
     <<kind>>: <<path>>
     headers:
       - name: ":path"
@@ -53,7 +56,7 @@ const PUBLIC: &str = r#"- match:
     <<unchecked>>"#;
 
 /// As a client, Envoy does not offer TLS 1.3 by default.
-const TLS: &str = r#"transport_socket:
+const TLS_TEMPLATE: &str = r#"transport_socket:
   name: envoy.transport_sockets.tls
   typed_config:
     "@type": type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
@@ -65,101 +68,117 @@ const TLS: &str = r#"transport_socket:
         match_typed_subject_alt_names:
           - {san_type: <<san_type>>, matcher: {exact: "<<host>>"}}"#;
 
-pub(super) fn files(app: &Deployment) -> Vec<FilledSetting> {
-    let listeners: String = app.listeners().iter().map(|sites| listener(app, sites)).collect();
-    let upstream_tls = if app.upstream.is_tls { tls(&app.upstream, SYSTEM_CA_FILE) } else { String::new() };
-    let text = fill(
-        BOOTSTRAP,
+pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
+    let listeners: String = app.sites_by_listener().iter().map(|sites| render_listener(app, sites)).collect();
+    let upstream_tls = if app.upstream.is_tls { render_tls(&app.upstream, SYSTEM_CA_FILE) } else { String::new() };
+    let text = fill_template(
+        BOOTSTRAP_TEMPLATE,
         &[
             ("listeners", &listeners),
             ("name", &app.name),
-            ("upstream", &endpoint(&app.upstream)),
+            ("upstream", &render_endpoint(&app.upstream)),
             ("upstream_tls", &upstream_tls),
-            ("nodes", &nodes(app)),
+            ("nodes", &render_nodes(app)),
         ],
     );
-    vec![file("/etc/envoy/envoy.yaml", Syntax::Yaml, text)]
+    vec![file_setting("/etc/envoy/envoy.yaml", Syntax::Yaml, text)]
 }
 
-pub(super) fn middleware(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
-    let filters = filters(app, app.site_of_only_scheme()?, "check-all", "");
-    let text = fill(MIDDLEWARE, &[("route", &route(app)), ("filters", &filters), ("nodes", &nodes(app))]);
-    Ok(vec![file("/etc/envoy/envoy.yaml", Syntax::Yaml, text)])
+pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
+    let filters = render_filters(app, app.site_of_only_scheme()?, "check-all", "");
+    let text = fill_template(
+        MIDDLEWARE_TEMPLATE,
+        &[("route", &render_route(app)), ("filters", &filters), ("nodes", &render_nodes(app))],
+    );
+    Ok(vec![file_setting("/etc/envoy/envoy.yaml", Syntax::Yaml, text)])
 }
 
-fn nodes(app: &Deployment) -> String {
-    let node_tls = if app.nodes_use_tls() { tls(&app.issuer, app.ca_file()) } else { String::new() };
-    fill(NODES, &[("name", &app.name), ("nodes", &lines(app.nodes.iter().map(endpoint))), ("node_tls", &node_tls)])
-}
-
-fn route(app: &Deployment) -> String {
-    fill(ROUTE, &[("name", &app.name), ("attempts", &app.attempts()), ("unchecked", UNCHECKED)])
-}
-
-/// `reserved` begins the Lua condition under which a client's header is removed.
-fn filters(app: &Deployment, site: &ProxyOrigin, check: &str, reserved: &str) -> String {
-    fill(
-        FILTERS,
+fn render_nodes(app: &ProxyDeployment) -> String {
+    let node_tls = if app.nodes_use_tls() { render_tls(&app.issuer, app.ca_file()) } else { String::new() };
+    fill_template(
+        NODES_TEMPLATE,
         &[
             ("name", &app.name),
-            ("reserved", reserved),
-            ("scheme", scheme(site)),
-            ("x_scheme", app.x_scheme(r#"headers:replace("x-scheme", headers:get("x-forwarded-proto"))"#)),
-            ("issuer", &url(&app.issuer)),
-            ("endpoint", &app.endpoint),
-            ("check", check),
-            ("require_check", if check == "check-all" { REQUIRE_CHECK } else { "" }),
-            ("attempts", &app.attempts()),
+            ("nodes", &join_lines(app.nodes.iter().map(render_endpoint))),
+            ("node_tls", &node_tls),
         ],
     )
 }
 
-fn listener(app: &Deployment, sites: &[&ProxyOrigin]) -> String {
+fn render_route(app: &ProxyDeployment) -> String {
+    fill_template(
+        ROUTE_TEMPLATE,
+        &[("name", &app.name), ("attempts", &app.max_attempts()), ("unchecked", DISABLE_EXT_AUTHZ)],
+    )
+}
+
+/// `reserved` begins the Lua condition under which a client's header is removed.
+fn render_filters(app: &ProxyDeployment, site: &ProxyOrigin, check: &str, reserved: &str) -> String {
+    fill_template(
+        FILTERS_TEMPLATE,
+        &[
+            ("name", &app.name),
+            ("reserved", reserved),
+            ("scheme", scheme(site)),
+            ("x_scheme", app.x_scheme_directive(r#"headers:replace("x-scheme", headers:get("x-forwarded-proto"))"#)),
+            ("issuer", &url(&app.issuer)),
+            ("endpoint", &app.endpoint),
+            ("check", check),
+            ("require_check", if check == "check-all" { REQUIRE_CHECK } else { "" }),
+            ("attempts", &app.max_attempts()),
+        ],
+    )
+}
+
+fn render_listener(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
     let list = |item: fn(&ProxyOrigin) -> String| {
         sites.iter().map(|site| format!("\"{}\"", item(site))).collect::<Vec<_>>().join(", ")
     };
     let (inspector, certificate) = match sites[0].is_tls {
-        true => (INSPECTOR, fill(CERTIFICATE, &[("hosts", &list(|site| site.host.clone())), ("label", &app.label)])),
+        true => (
+            TLS_INSPECTOR,
+            fill_template(CERTIFICATE_TEMPLATE, &[("hosts", &list(|site| site.host.clone())), ("label", &app.label)]),
+        ),
         false => ("", String::new()),
     };
     let public = app.public_paths.iter().map(|path| {
         let kind = if path.ends_with('/') { "prefix" } else { "path" };
-        fill(
-            PUBLIC,
+        fill_template(
+            PUBLIC_ROUTE_TEMPLATE,
             &[
                 ("kind", kind),
                 ("path", path),
-                ("ambiguous", &AMBIGUOUS),
+                ("ambiguous", &AMBIGUOUS_PATH_PATTERN),
                 ("name", &app.name),
-                ("unchecked", UNCHECKED),
+                ("unchecked", DISABLE_EXT_AUTHZ),
             ],
         )
     });
-    fill(
-        LISTENER,
+    fill_template(
+        LISTENER_TEMPLATE,
         &[
             ("port", &sites[0].port.to_string()),
             ("inspector", inspector),
             ("name", &app.name),
             ("certificate", &certificate),
             ("domains", &list(authority)),
-            ("route", &route(app)),
+            ("route", &render_route(app)),
             ("public", &public.collect::<String>()),
-            ("filters", &filters(app, sites[0], "check", r#"name:match("^remote%W") or "#)),
+            ("filters", &render_filters(app, sites[0], "check", r#"name:match("^remote%W") or "#)),
         ],
     )
 }
 
-fn endpoint(server: &ProxyOrigin) -> String {
+fn render_endpoint(server: &ProxyOrigin) -> String {
     let (host, port) = (server.bare_host(), server.port);
     format!("- endpoint: {{address: {{socket_address: {{address: \"{host}\", port_value: {port}}}}}}}")
 }
 
-fn tls(server: &ProxyOrigin, ca_file: &str) -> String {
+fn render_tls(server: &ProxyOrigin, ca_file: &str) -> String {
     let host = server.bare_host();
     let (san_type, sni) = match server.ip() {
         Some(_) => ("IP_ADDRESS", String::new()),
         None => ("DNS", format!("sni: \"{host}\"")),
     };
-    fill(TLS, &[("sni", &sni), ("ca", ca_file), ("san_type", san_type), ("host", host)])
+    fill_template(TLS_TEMPLATE, &[("sni", &sni), ("ca", ca_file), ("san_type", san_type), ("host", host)])
 }

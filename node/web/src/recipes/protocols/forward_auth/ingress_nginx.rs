@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 
 use symbolon_core::state::ProxyOrigin;
 
-use super::deployment::{Deployment, file, fill, scheme, url};
+use super::deployment::{ProxyDeployment, file_setting, fill_template, scheme, url};
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::Syntax;
 
-const PATCH: &str = include_str!("../../../../recipes/proxies/ingress-nginx-patch.yaml");
-const RESOURCES: &str = include_str!("../../../../recipes/proxies/ingress-nginx.yaml");
+const PATCH_TEMPLATE: &str = include_str!("../../../../recipes/proxies/ingress-nginx-patch.yaml");
+const RESOURCES_TEMPLATE: &str = include_str!("../../../../recipes/proxies/ingress-nginx.yaml");
 
 /// The default `service.port` of the Helm chart.
 const CHART_PORT: u16 = 443;
 
-const RULE: &str = r#"- host: "<<host>>"
+const RULE_TEMPLATE: &str = r#"- host: "<<host>>"
   http:
     paths:
       - path: /.symbolon/
@@ -23,7 +23,7 @@ const RULE: &str = r#"- host: "<<host>>"
         backend:
           service: {name: <<name>>-nodes, port: {number: <<port>>}}"#;
 
-pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
+pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
     let nodes = address_of_nodes(app);
     // The controller rejects a percent sign in an annotation.
     if app.endpoint.contains('%') || app.sites.iter().any(|origin| origin.ip().is_some()) {
@@ -33,9 +33,11 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
     }
     let (name, port) = (app.name.replace('_', "--"), nodes.port.to_string());
     let hosts = BTreeSet::from_iter(app.sites.iter().map(|site| site.host.as_str()));
-    let rules = hosts.into_iter().map(|host| fill(RULE, &[("host", host), ("name", &name), ("port", &port)]));
-    let resources = fill(
-        RESOURCES,
+    let rules = hosts
+        .into_iter()
+        .map(|host| fill_template(RULE_TEMPLATE, &[("host", host), ("name", &name), ("port", &port)]));
+    let resources = fill_template(
+        RESOURCES_TEMPLATE,
         &[
             ("name", &name),
             ("host", &nodes.host),
@@ -44,8 +46,8 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
             ("rules", &rules.collect::<String>()),
         ],
     );
-    let patch = fill(
-        PATCH,
+    let patch = fill_template(
+        PATCH_TEMPLATE,
         &[
             ("name", &name),
             ("nodes", &url(&nodes)),
@@ -54,13 +56,13 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
         ],
     );
     Ok(vec![
-        file(format!("{name}.yaml"), Syntax::Yaml, resources),
-        file(format!("{name}-patch.yaml"), Syntax::Yaml, patch),
+        file_setting(format!("{name}.yaml"), Syntax::Yaml, resources),
+        file_setting(format!("{name}-patch.yaml"), Syntax::Yaml, patch),
     ])
 }
 
 /// The controller accepts one address: the Helm chart's Service if the nodes are its pods, or else the issuer's.
-pub(super) fn address_of_nodes(app: &Deployment) -> ProxyOrigin {
+pub(super) fn address_of_nodes(app: &ProxyDeployment) -> ProxyOrigin {
     let service = app.nodes.iter().find_map(|node| {
         let (_pod, headless) = node.host.split_once('.')?;
         let (release, namespace) = headless.strip_suffix(".svc")?.split_once("-nodes.")?;

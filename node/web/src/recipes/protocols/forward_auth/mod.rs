@@ -14,10 +14,10 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, Deployment, file};
-use super::{Connection, Format, NewApp, ProtocolRecipe, ProtocolSetup};
+use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyDeployment, file_setting};
+use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat};
 use crate::recipes::quote::Syntax;
-use crate::recipes::{FilledSetting, Recipe, RenderContext, Values, read};
+use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-forward-auth.rs"));
 
@@ -27,23 +27,23 @@ static RECIPES: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
 
 const INGRESS: &str = "ingress-nginx";
 
-const FORMATS: &[Format] = &[
-    Format { name: "traefik", title: "Traefik" },
-    Format { name: "caddy", title: "Caddy" },
-    Format { name: "nginx", title: "nginx" },
-    Format { name: "haproxy", title: "HAProxy" },
-    Format { name: "envoy", title: "Envoy" },
-    Format { name: "traefik-middleware", title: "Traefik middleware" },
-    Format { name: "caddy-middleware", title: "Caddy middleware" },
-    Format { name: "nginx-middleware", title: "nginx middleware" },
-    Format { name: "haproxy-middleware", title: "HAProxy middleware" },
-    Format { name: "envoy-middleware", title: "Envoy middleware" },
-    Format { name: INGRESS, title: INGRESS },
+const FORMATS: &[SettingsFormat] = &[
+    SettingsFormat { name: "traefik", title: "Traefik" },
+    SettingsFormat { name: "caddy", title: "Caddy" },
+    SettingsFormat { name: "nginx", title: "nginx" },
+    SettingsFormat { name: "haproxy", title: "HAProxy" },
+    SettingsFormat { name: "envoy", title: "Envoy" },
+    SettingsFormat { name: "traefik-middleware", title: "Traefik middleware" },
+    SettingsFormat { name: "caddy-middleware", title: "Caddy middleware" },
+    SettingsFormat { name: "nginx-middleware", title: "nginx middleware" },
+    SettingsFormat { name: "haproxy-middleware", title: "HAProxy middleware" },
+    SettingsFormat { name: "envoy-middleware", title: "Envoy middleware" },
+    SettingsFormat { name: INGRESS, title: INGRESS },
 ];
 
-pub(super) struct Setup;
+pub(super) struct ForwardAuthSetup;
 
-impl ProtocolSetup for Setup {
+impl ProtocolSetup for ForwardAuthSetup {
     fn recipes(&self) -> Vec<ProtocolRecipe> {
         RECIPES
             .iter()
@@ -52,7 +52,7 @@ impl ProtocolSetup for Setup {
     }
 
     fn tested_with(&self, name: &str) -> &'static str {
-        recipe(Some(name)).map_or("", |recipe| &recipe.tried)
+        recipe_by_name(Some(name)).map_or("", |recipe| &recipe.tried)
     }
 
     fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
@@ -60,46 +60,46 @@ impl ProtocolSetup for Setup {
         if !app.addresses.is_empty() && profile.insert("origins".into(), app.addresses.into()).is_some() {
             return Err("pass the app's URLs either as arguments or in origins, not both".to_owned());
         }
-        let defaults = recipe(app.recipe).into_iter().flat_map(|recipe| &recipe.client);
+        let defaults = recipe_by_name(app.recipe).into_iter().flat_map(|recipe| &recipe.client);
         for (name, value) in defaults.flat_map(|client| &client.profile) {
             profile.entry(name).or_insert_with(|| value.clone());
         }
         Ok(profile)
     }
 
-    fn formats(&self) -> &'static [Format] {
+    fn formats(&self) -> &'static [SettingsFormat] {
         FORMATS
     }
 
-    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
-        let app = Deployment::of(connection)?;
+    fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+        let app = ProxyDeployment::from_connection(connection)?;
         let mut settings = match format {
-            "caddy" => caddy::files(&app),
-            "nginx" => nginx::files(&app)?,
-            "haproxy" => haproxy::files(&app),
-            "envoy" => envoy::files(&app),
-            "traefik-middleware" => traefik::middleware(&app),
-            "caddy-middleware" => caddy::middleware(&app),
-            "nginx-middleware" => nginx::middleware(&app)?,
-            "haproxy-middleware" => haproxy::middleware(&app),
-            "envoy-middleware" => envoy::middleware(&app)?,
-            INGRESS => ingress_nginx::files(&app)?,
-            _ => traefik::files(&app),
+            "caddy" => caddy::config_files(&app),
+            "nginx" => nginx::config_files(&app)?,
+            "haproxy" => haproxy::config_files(&app),
+            "envoy" => envoy::config_files(&app),
+            "traefik-middleware" => traefik::middleware_files(&app),
+            "caddy-middleware" => caddy::middleware_files(&app),
+            "nginx-middleware" => nginx::middleware_files(&app)?,
+            "haproxy-middleware" => haproxy::middleware_files(&app),
+            "envoy-middleware" => envoy::middleware_files(&app)?,
+            INGRESS => ingress_nginx::config_files(&app)?,
+            _ => traefik::config_files(&app),
         };
         let ca = connection.ca.filter(|_| app.nodes_use_tls() && format != INGRESS);
-        settings.extend(ca.map(|pem| file(CA_FILE, Syntax::Conf, pem.to_owned())));
-        if let Some(recipe) = recipe(connection.recipe) {
+        settings.extend(ca.map(|pem| file_setting(CA_FILE, Syntax::Conf, pem.to_owned())));
+        if let Some(recipe) = recipe_by_name(connection.recipe) {
             let address = connection.client.origins.first().cloned().unwrap_or_default();
-            let values = Values::from([("address".to_owned(), address)]);
+            let values = RecipeValues::from([("address".to_owned(), address)]);
             settings.extend(recipe.settings(&RenderContext { values, ..RenderContext::default() })?);
         }
         Ok(settings)
     }
 
-    fn notes(&self, connection: &Connection<'_>, format: &str) -> Vec<String> {
+    fn notes(&self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
         let mut notes = proxy_notes(connection, format);
-        if let Some(recipe) = recipe(connection.recipe) {
-            notes.extend(recipe.notes(&Values::new()));
+        if let Some(recipe) = recipe_by_name(connection.recipe) {
+            notes.extend(recipe.notes(&RecipeValues::new()));
             let (title, guide) = (&recipe.title, recipe.guide.first().filter(|_| recipe.tried.is_empty()));
             notes.extend(
                 guide.map(|guide| format!("This recipe was not tested with {title}. It is based on {guide}")),
@@ -109,8 +109,8 @@ impl ProtocolSetup for Setup {
     }
 }
 
-fn proxy_notes(connection: &Connection<'_>, format: &str) -> Vec<String> {
-    let (app, mut notes) = (Deployment::of(connection).ok(), Vec::new());
+fn proxy_notes(connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
+    let (app, mut notes) = (ProxyDeployment::from_connection(connection).ok(), Vec::new());
     if format == INGRESS || format.ends_with("-middleware") {
         notes.push(
             "Your own routes forward requests to the app, so upstream_url is not used. Add the check to each route, \
@@ -152,6 +152,6 @@ fn proxy_notes(connection: &Connection<'_>, format: &str) -> Vec<String> {
     notes
 }
 
-fn recipe(name: Option<&str>) -> Option<&'static Recipe> {
+fn recipe_by_name(name: Option<&str>) -> Option<&'static Recipe> {
     RECIPES.get(name?)
 }

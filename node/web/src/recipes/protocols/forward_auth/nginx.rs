@@ -1,17 +1,18 @@
-//! The configuration for nginx, with its `auth_request` module.
+//! Generates the forward auth configuration for nginx, with its `auth_request` module.
 
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS, Deployment, SITE_COOKIE, SYSTEM_CA_FILE, file, fill, host_pattern, lines, scheme, socket, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE, SYSTEM_CA_FILE, file_setting, fill_template, host_and_port,
+    host_pattern, join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::Syntax;
 
 /// It uses `set` instead of `map`, because a map's variable would need another name in each app.
-const SERVER: &str = include_str!("../../../../recipes/proxies/nginx.conf");
-const ENDPOINTS: &str = include_str!("../../../../recipes/proxies/nginx-server.conf");
-const PROTECT: &str = include_str!("../../../../recipes/proxies/nginx-location.conf");
+const SERVER_TEMPLATE: &str = include_str!("../../../../recipes/proxies/nginx.conf");
+const ENDPOINTS_TEMPLATE: &str = include_str!("../../../../recipes/proxies/nginx-server.conf");
+const LOCATION_TEMPLATE: &str = include_str!("../../../../recipes/proxies/nginx-location.conf");
 
 const SERVER_SNIPPET: &str = r#"# Include this file in each server block of the app, before any rewrite, if or return.
 
@@ -36,7 +37,7 @@ proxy_set_header Authorization $symbolon_authorization;"#;
 
 const SKIP_PUBLIC: &str = "if ($symbolon_public) { return 204; }";
 
-const NODES: &str = "\
+const NODES_TEMPLATE: &str = "\
 upstream <<name>> {
     <<servers>>
     # A node that returns 503 is skipped for a while. These entries keep nginx from skipping all nodes.
@@ -45,7 +46,7 @@ upstream <<name>> {
 }";
 
 /// Matches the URI as it was sent, because locations match the decoded and cleaned path.
-const PUBLIC: &str = r#"if ($request_uri ~ "^<<paths>>(?:[?]|$)") { set $symbolon_public 1; }
+const PUBLIC_PATHS_TEMPLATE: &str = r#"if ($request_uri ~ "^<<paths>>(?:[?]|$)") { set $symbolon_public 1; }
 if ($request_uri ~* "^[^?]*(?:<<ambiguous>>)") { set $symbolon_public ""; }"#;
 
 /// Also overrides settings that the locations would inherit from the operator's configuration.
@@ -68,7 +69,7 @@ proxy_next_upstream_timeout 0;
 proxy_next_upstream error timeout http_503 non_idempotent;
 <<tls>>"#;
 
-const TLS: &str = "\
+const TLS_TEMPLATE: &str = "\
 proxy_ssl_protocols TLSv1.2 TLSv1.3;
 proxy_ssl_verify on;
 proxy_ssl_verify_depth 4;
@@ -76,11 +77,14 @@ proxy_ssl_trusted_certificate <<ca>>;
 proxy_ssl_server_name on;
 proxy_ssl_name <<host>>;";
 
-pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
-    let upstream_tls = if app.upstream.is_tls { tls(&app.upstream, SYSTEM_CA_FILE)? } else { String::new() };
-    let public = app.public_pattern().map(|paths| fill(PUBLIC, &[("paths", &paths), ("ambiguous", &AMBIGUOUS)]));
-    let mut text = nodes(app);
-    for sites in app.listeners() {
+pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
+    let upstream_tls =
+        if app.upstream.is_tls { tls_directives(&app.upstream, SYSTEM_CA_FILE)? } else { String::new() };
+    let public = app.public_pattern().map(|paths| {
+        fill_template(PUBLIC_PATHS_TEMPLATE, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)])
+    });
+    let mut text = render_nodes(app);
+    for sites in app.sites_by_listener() {
         let (port, label) = (sites[0].port, &app.label);
         let (listen, certificate) = match sites[0].is_tls {
             true => (
@@ -91,8 +95,8 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
         };
         let hosts = Vec::from_iter(sites.iter().map(|site| host_pattern(site))).join("|");
         text.push('\n');
-        text += &fill(
-            SERVER,
+        text += &fill_template(
+            SERVER_TEMPLATE,
             &[
                 ("listen", &listen),
                 ("hosts", &sites.iter().map(|site| site.host.as_str()).collect::<Vec<_>>().join(" ")),
@@ -101,52 +105,53 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
                 ("cookie", SITE_COOKIE),
                 ("upstream", &url(&app.upstream)),
                 ("upstream_tls", &upstream_tls),
-                ("protect", &protect(app)),
-                ("endpoints", &endpoints(app, &hosts, "status", SKIP_PUBLIC)?),
+                ("protect", &render_protected_location(app)),
+                ("endpoints", &render_endpoints(app, &hosts, "status", SKIP_PUBLIC)?),
             ],
         );
     }
-    Ok(vec![file(format!("/etc/nginx/conf.d/{}.conf", app.label), Syntax::Conf, text)])
+    Ok(vec![file_setting(format!("/etc/nginx/conf.d/{}.conf", app.label), Syntax::Conf, text)])
 }
 
-pub(super) fn middleware(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
-    let server = fill(SERVER_SNIPPET, &[("endpoints", &endpoints(app, "[^ ]+", "status-all", "")?)]);
-    let location = fill(LOCATION_SNIPPET, &[("protect", &protect(app))]);
+pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
+    let server = fill_template(SERVER_SNIPPET, &[("endpoints", &render_endpoints(app, "[^ ]+", "status-all", "")?)]);
+    let location = fill_template(LOCATION_SNIPPET, &[("protect", &render_protected_location(app))]);
     Ok(vec![
-        file(format!("/etc/nginx/conf.d/{}.conf", app.name), Syntax::Conf, nodes(app)),
-        file(format!("/etc/nginx/snippets/{}-server.conf", app.name), Syntax::Conf, server),
-        file(format!("/etc/nginx/snippets/{}-location.conf", app.name), Syntax::Conf, location),
+        file_setting(format!("/etc/nginx/conf.d/{}.conf", app.name), Syntax::Conf, render_nodes(app)),
+        file_setting(format!("/etc/nginx/snippets/{}-server.conf", app.name), Syntax::Conf, server),
+        file_setting(format!("/etc/nginx/snippets/{}-location.conf", app.name), Syntax::Conf, location),
     ])
 }
 
-fn nodes(app: &Deployment) -> String {
-    let servers = lines(app.nodes.iter().map(|node| format!("server {} fail_timeout=5s;", socket(node))));
-    let backups = lines(app.nodes.iter().map(|node| format!("server {} backup max_fails=0;", socket(node))));
-    fill(NODES, &[("name", &app.name), ("servers", &servers), ("backups", &backups)])
+fn render_nodes(app: &ProxyDeployment) -> String {
+    let servers = join_lines(app.nodes.iter().map(|node| format!("server {} fail_timeout=5s;", host_and_port(node))));
+    let backups =
+        join_lines(app.nodes.iter().map(|node| format!("server {} backup max_fails=0;", host_and_port(node))));
+    fill_template(NODES_TEMPLATE, &[("name", &app.name), ("servers", &servers), ("backups", &backups)])
 }
 
-fn protect(app: &Deployment) -> String {
-    fill(PROTECT, &[("x_scheme", app.x_scheme("proxy_set_header X-Scheme $scheme;"))])
+fn render_protected_location(app: &ProxyDeployment) -> String {
+    fill_template(LOCATION_TEMPLATE, &[("x_scheme", app.x_scheme_directive("proxy_set_header X-Scheme $scheme;"))])
 }
 
 /// The locations that call the nodes, for a server whose hosts match a pattern.
-fn endpoints(app: &Deployment, hosts: &str, check: &str, skip: &str) -> Result<String, String> {
-    let node_tls = if app.nodes_use_tls() { tls(&app.issuer, app.ca_file())? } else { String::new() };
-    Ok(fill(
-        ENDPOINTS,
+fn render_endpoints(app: &ProxyDeployment, hosts: &str, check: &str, skip: &str) -> Result<String, String> {
+    let node_tls = if app.nodes_use_tls() { tls_directives(&app.issuer, app.ca_file())? } else { String::new() };
+    Ok(fill_template(
+        ENDPOINTS_TEMPLATE,
         &[
             ("hosts", hosts),
             ("skip", skip),
             ("nodes", &format!("{}://{}", scheme(&app.nodes[0]), app.name)),
             ("endpoint", &app.endpoint),
             ("check", check),
-            ("to_nodes", &fill(TO_NODES, &[("tls", &node_tls)])),
+            ("to_nodes", &fill_template(TO_NODES, &[("tls", &node_tls)])),
         ],
     ))
 }
 
 /// The directives that verify a server. nginx compares only the DNS names in a certificate.
-fn tls(server: &ProxyOrigin, ca_file: &str) -> Result<String, String> {
+fn tls_directives(server: &ProxyOrigin, ca_file: &str) -> Result<String, String> {
     let host = match server.ip() {
         None => server.host.as_str(),
         Some(address) if address.is_loopback() => "localhost",
@@ -157,5 +162,5 @@ fn tls(server: &ProxyOrigin, ca_file: &str) -> Result<String, String> {
             ));
         }
     };
-    Ok(fill(TLS, &[("ca", ca_file), ("host", host)]))
+    Ok(fill_template(TLS_TEMPLATE, &[("ca", ca_file), ("host", host)]))
 }

@@ -1,24 +1,24 @@
-//! Questions that need data that this node lacks, and wait for peers to send it. Peers are asked in ordinary rounds,
-//! and their data counts once it is merged.
+//! Tracks requests that wait for peers to send data that this node lacks. The data is fetched in ordinary gossip
+//! rounds, and is available once it is merged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::PendingQuestions;
+use super::PendingRequests;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::replica::CallId;
-use crate::replica::requests::OpenQuestion;
+use crate::replica::requests::UndecidedRequest;
 use crate::request::Actor;
 use crate::state::{CellId, DataKey, LookupQuorum, MissingData, View, WrappingKeyId};
 use crate::time::Tick;
 
-/// A question that waits for peers.
-pub struct Pull {
+/// A request that waits for data from peers.
+pub struct PendingPull {
     /// Its caller.
     pub call: CallId,
-    /// The question.
-    pub pending: OpenQuestion,
+    /// The waiting request.
+    pub pending: UndecidedRequest,
     /// The data that it needs.
     pub wanted: MissingData,
     began: Tick,
@@ -44,37 +44,37 @@ pub enum PullResult {
     Inconclusive,
 }
 
-/// The waiting questions, and the recent lookups without a result.
+/// The waiting requests, and the recent lookups without a result.
 #[derive(Default)]
-pub(super) struct Pulls {
-    open: Vec<Pull>,
+pub(super) struct PullTracker {
+    open: Vec<PendingPull>,
     /// The negative cache: items that no peer had, each with the time when that result expires.
     negative: BTreeMap<MissingData, Tick>,
     /// The remaining lookups of each anonymous address, and the time of that count.
     budgets: BTreeMap<String, (u32, Tick)>,
-    /// True if a waiting question may be ready to be decided again.
+    /// True if a waiting request may be ready to be decided again.
     may_progress: bool,
 }
 
-impl Pull {
-    /// A question that waits for these peers from now on.
+impl PendingPull {
+    /// Creates a pull that starts now and waits for these peers.
     pub fn new(
         call: CallId,
-        pending: OpenQuestion,
+        pending: UndecidedRequest,
         wanted: MissingData,
         awaited: BTreeSet<NodeId>,
         now: Tick,
-    ) -> Pull {
+    ) -> PendingPull {
         let until = now.after(PULL_TIMEOUT);
-        Pull { call, pending, wanted, began: now, until, awaited, answered: 0, lost: 0, missed_updates: false }
+        PendingPull { call, pending, wanted, began: now, until, awaited, answered: 0, lost: 0, missed_updates: false }
     }
 
-    fn needs_answer(&self) -> bool {
+    fn needs_response(&self) -> bool {
         enforce(Mutant::DeadPeerAwaited, self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne)
     }
 
     /// Stops waiting for a peer. `was_ahead` is true if it has data that is still missing here.
-    fn give_up(&mut self, node: NodeId, was_ahead: bool) {
+    fn stop_waiting_for(&mut self, node: NodeId, was_ahead: bool) {
         if self.awaited.remove(&node) {
             self.lost += 1;
             self.missed_updates |= was_ahead;
@@ -82,28 +82,28 @@ impl Pull {
     }
 
     /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
-    pub fn skip(&mut self, peers: &[NodeId]) {
-        let is_required = self.wanted.of_all || (self.needs_answer() && peers.len() == self.awaited.len());
+    pub fn skip_peers(&mut self, peers: &[NodeId]) {
+        let is_required = self.wanted.of_all || (self.needs_response() && peers.len() == self.awaited.len());
         if trigger(Mutant::DeadPeerAwaited, !is_required) {
-            peers.iter().for_each(|node| self.give_up(*node, false));
+            peers.iter().for_each(|node| self.stop_waiting_for(*node, false));
         }
     }
 
     /// The result of the lookup on this view, or `None` if peers may still answer.
     pub fn result(&self, view: &View, now: Tick) -> Option<PullResult> {
-        if view.has(&self.wanted) {
+        if view.has_newer(&self.wanted) {
             return Some(PullResult::Newer);
         }
         if !self.awaited.is_empty() && self.until > now {
             return None;
         }
         let lacks_one = self.missed_updates || self.wanted.of_all && self.lost > 0;
-        let is_complete = self.awaited.is_empty() && (self.answered > 0 || !self.needs_answer()) && !lacks_one;
+        let is_complete = self.awaited.is_empty() && (self.answered > 0 || !self.needs_response()) && !lacks_one;
         Some(if is_complete { PullResult::NotFound } else { PullResult::Inconclusive })
     }
 }
 
-impl Pulls {
+impl PullTracker {
     pub fn deadline(&self) -> Option<Tick> {
         self.open.iter().map(|pull| if pull.awaited.is_empty() { pull.began } else { pull.until }).min()
     }
@@ -131,21 +131,21 @@ impl Pulls {
     }
 }
 
-impl PendingQuestions {
-    /// Returns true if peers may be asked for one more question of this actor.
+impl PendingRequests {
+    /// Returns true if peers may be queried for another request from this actor.
     pub fn may_look_up(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
         self.pulls.open.len() < MAX_PULLS && (!is_gossiped || self.pulls.try_charge(actor, now))
     }
 
-    /// A question waits for peers.
-    pub fn look_up(&mut self, pull: Pull) {
+    /// Registers a request that waits for peers.
+    pub fn look_up(&mut self, pull: PendingPull) {
         self.pulls.open.push(pull);
         self.pulls.may_progress = true;
     }
 
-    /// Removes and returns all waiting questions if one of them may be able to go on. The caller gives back those that must wait
-    /// longer, with [`PendingQuestions::requeue_pull`].
-    pub fn take_due_pulls(&mut self, now: Tick) -> Vec<Pull> {
+    /// Removes and returns all waiting requests if one of them may be able to resume. The caller returns those that
+    /// must wait longer with [`PendingQuestions::requeue_pull`].
+    pub fn take_due_pulls(&mut self, now: Tick) -> Vec<PendingPull> {
         let is_due = self.pulls.deadline().is_some_and(|at| at <= now);
         if std::mem::take(&mut self.pulls.may_progress) || is_due {
             std::mem::take(&mut self.pulls.open)
@@ -154,13 +154,13 @@ impl PendingQuestions {
         }
     }
 
-    /// Puts back a question that has to keep waiting for peers.
-    pub fn requeue_pull(&mut self, pull: Pull) {
+    /// Requeues a request that must keep waiting for peers.
+    pub fn requeue_pull(&mut self, pull: PendingPull) {
         self.pulls.open.push(pull);
     }
 
-    /// Records that this peer has sent all of its data, in a round that started at `sent`. This answers the questions that were asked
-    /// before.
+    /// Records that this peer has sent all of its data, in a round that started at `sent`. This counts as its
+    /// response to all earlier requests.
     pub fn note_synced(&mut self, node: NodeId, sent: Tick) {
         for pull in self.pulls.open.iter_mut().filter(|pull| pull.began <= sent) {
             pull.answered += usize::from(pull.awaited.remove(&node));
@@ -171,12 +171,12 @@ impl PendingQuestions {
     /// Records that a round with this peer failed. `was_ahead` is true if the peer had data that is still missing
     /// here.
     pub fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
-        self.pulls.open.iter_mut().for_each(|pull| pull.give_up(node, was_ahead));
+        self.pulls.open.iter_mut().for_each(|pull| pull.stop_waiting_for(node, was_ahead));
         self.pulls.may_progress = true;
     }
 
     /// Records that the search for this wrapping key is over, whether or not the key was found.
-    pub fn note_wrapping_key(&mut self, id: WrappingKeyId) {
+    pub fn record_wrapping_key(&mut self, id: WrappingKeyId) {
         let key = DataKey::WrappingKey(id);
         let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == key);
         pulls.for_each(|pull| pull.awaited.clear());

@@ -10,7 +10,7 @@ use symbolon_core::mutants::mutate;
 use super::{AUTHENTICATING_ACTIONS, AuditSearch, OriginFilter, SUPPRESSED_REFUSALS};
 
 /// The actions that record a gap in a node's log, or its handover.
-const MARKERS: [&str; 5] =
+const MARKER_ACTIONS: [&str; 5] =
     ["evict_audit_entries", "restore_backup", "lose_database", "detect_rollback", "hand_over_audit_log"];
 
 /// The actions in [`AUTHENTICATING_ACTIONS`] whose subject is a client.
@@ -39,18 +39,18 @@ pub struct SearchableEntry<'a> {
     session: Option<IgnoredAny>,
     refused: Option<IgnoredAny>,
     #[serde(borrow)]
-    entries: Vec<Text<'a>>,
+    entries: Vec<BorrowedStr<'a>>,
     #[serde(borrow)]
-    users: Vec<Text<'a>>,
+    users: Vec<BorrowedStr<'a>>,
     #[serde(borrow)]
-    subs: Vec<Text<'a>>,
+    subs: Vec<BorrowedStr<'a>>,
     changes: Vec<FieldChange>,
     details: Value,
 }
 
 /// Serde borrows a string only as a field.
 #[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+struct BorrowedStr<'a>(#[serde(borrow)] Cow<'a, str>);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -63,7 +63,7 @@ struct FieldChange {
 
 /// Determines how long an entry is kept.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum LineKind {
+pub enum AuditEntryKind {
     /// A sign-in, a token request or a rejected request.
     Routine,
     /// A change on this node whose entry is not replicated.
@@ -79,11 +79,11 @@ impl SearchableEntry<'_> {
         serde_json::from_slice(json).unwrap_or_default()
     }
 
-    pub fn of(line: &Value) -> SearchableEntry<'_> {
-        SearchableEntry::deserialize(line).unwrap_or_default()
+    pub fn from_json(entry: &Value) -> SearchableEntry<'_> {
+        SearchableEntry::deserialize(entry).unwrap_or_default()
     }
 
-    pub fn kind(&self) -> LineKind {
+    pub fn kind(&self) -> AuditEntryKind {
         let is_change = || {
             !self.entries.is_empty()
                 || self.actor == "operator"
@@ -91,10 +91,10 @@ impl SearchableEntry<'_> {
                 || UNLISTED_CHANGES.split(' ').any(|action| self.action == action)
         };
         match (&self.entry_id, &self.node) {
-            (Some(_), _) => LineKind::Replicated,
-            (None, Some(_)) => LineKind::Receipt,
-            (None, None) if !self.is_failure() && is_change() => LineKind::Change,
-            (None, None) => LineKind::Routine,
+            (Some(_), _) => AuditEntryKind::Replicated,
+            (None, Some(_)) => AuditEntryKind::Receipt,
+            (None, None) if !self.is_failure() && is_change() => AuditEntryKind::Change,
+            (None, None) => AuditEntryKind::Routine,
         }
     }
 
@@ -104,33 +104,33 @@ impl SearchableEntry<'_> {
     }
 
     pub fn is_marker(&self) -> bool {
-        MARKERS.contains(&&*self.action) && self.refused.is_none()
+        MARKER_ACTIONS.contains(&&*self.action) && self.refused.is_none()
     }
 
     /// The texts that are searched for substrings: the subject, a new user's groups, and imported records.
-    pub fn topics(&self) -> impl Iterator<Item = &str> {
+    pub fn searchable_texts(&self) -> impl Iterator<Item = &str> {
         let entries = self.entries.iter().filter(|_| matches!(&*self.action, "add_user" | "use_invitation"));
-        let groups = entries.filter_map(|Text(entry)| entry.strip_prefix("memberships/"));
+        let groups = entries.filter_map(|BorrowedStr(entry)| entry.strip_prefix("memberships/"));
         let lists = self.details.as_object().filter(|_| self.action == "import").into_iter().flat_map(Map::values);
-        [&*self.subject].into_iter().chain(groups).chain(lists.flat_map(strings))
+        [&*self.subject].into_iter().chain(groups).chain(lists.flat_map(string_values))
     }
 
     /// The names of the objects that a change involves. They must match exactly.
-    pub fn names(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.objects().flat_map(|(_, id)| id.split(" in ")).collect();
+    pub fn object_names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = self.changed_objects().flat_map(|(_, id)| id.split(" in ")).collect();
         let values = self.changes.iter().flat_map(|change| [&change.old, &change.new]);
         let groups = ["for", "groups", "groups_added", "groups_removed"].map(|key| &self.details[key]);
-        names.extend(values.chain(groups).flat_map(strings));
+        names.extend(values.chain(groups).flat_map(string_values));
         names
     }
 
     /// The names and subject identifiers of the users whom the entry is by or about. Entries from older builds lack
     /// `users` and `subs`, so the other fields count too.
     pub fn users(&self) -> Vec<&str> {
-        let mut users: Vec<&str> = self.users.iter().chain(&self.subs).map(|Text(user)| &**user).collect();
+        let mut users: Vec<&str> = self.users.iter().chain(&self.subs).map(|BorrowedStr(user)| &**user).collect();
         users.extend(self.acting_user().into_iter().chain(user_in_subject(&self.action, &self.subject)));
-        users.extend(strings(&self.details["user"]).chain(strings(&self.details["users"])));
-        let owned = self.objects().filter(|(collection, _)| belongs_to_user(collection));
+        users.extend(string_values(&self.details["user"]).chain(string_values(&self.details["users"])));
+        let owned = self.changed_objects().filter(|(collection, _)| belongs_to_user(collection));
         users.extend(owned.filter_map(|(_, id)| id.split(" in ").next()));
         users.extend(self.renames().map(|(key, _)| key));
         users
@@ -152,14 +152,16 @@ impl SearchableEntry<'_> {
 
     /// The original name and the alias of each user whose alias the entry adds or removes.
     pub fn renames(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.entries.iter().filter_map(|Text(entry)| entry.strip_prefix("aliases/user in ")?.split_once(" in "))
+        self.entries
+            .iter()
+            .filter_map(|BorrowedStr(entry)| entry.strip_prefix("aliases/user in ")?.split_once(" in "))
     }
 
     /// The collection and ID of each changed record, and the kind and name of each object of `apply`.
-    fn objects(&self) -> impl Iterator<Item = (&str, &str)> {
-        let entries = self.entries.iter().map(|Text(entry)| &**entry);
+    fn changed_objects(&self) -> impl Iterator<Item = (&str, &str)> {
+        let entries = self.entries.iter().map(|BorrowedStr(entry)| &**entry);
         let records = entries.chain(self.changes.iter().map(|change| change.object.as_str()));
-        let steps = strings(&self.details["steps"]).filter_map(|step| step.split_once(' ')?.1.split_once(' '));
+        let steps = string_values(&self.details["steps"]).filter_map(|step| step.split_once(' ')?.1.split_once(' '));
         records.filter_map(|record| record.split_once('/')).chain(steps)
     }
 
@@ -197,7 +199,9 @@ impl SearchableEntry<'_> {
     }
 
     fn has_subject(&self, query: &AuditSearch) -> bool {
-        let is_about = |text: &str| self.topics().any(|topic| topic.contains(text)) || self.names().contains(&text);
+        let is_about = |text: &str| {
+            self.searchable_texts().any(|topic| topic.contains(text)) || self.object_names().contains(&text)
+        };
         query.subject.iter().chain(&query.also).any(|text| is_about(text))
             || query.acting.as_deref() == Some(&*self.actor)
             || self.involves(&query.subject_users, &query.accounts)
@@ -214,15 +218,15 @@ impl SearchableEntry<'_> {
         let mut wanted = accounts.iter().filter(|(name, _)| name == user).peekable();
         wanted.peek().is_none()
             || self.subs_of(user).is_empty()
-            || wanted.any(|(_, sub)| self.subs.iter().any(|Text(own)| own == sub))
+            || wanted.any(|(_, sub)| self.subs.iter().any(|BorrowedStr(own)| own == sub))
     }
 
     /// The subject identifiers that may be this user's. Empty if the entry does not record it.
     pub fn subs_of(&self, user: &str) -> Vec<&str> {
-        let Some(position) = self.users.iter().position(|Text(name)| name == user) else { return Vec::new() };
+        let Some(position) = self.users.iter().position(|BorrowedStr(name)| name == user) else { return Vec::new() };
         // The actor comes first in both lists.
         let has_other_actor = position > 0 && (self.actor.starts_with("user ") || self.actor.starts_with("token "));
-        self.subs.iter().skip(has_other_actor.into()).map(|Text(sub)| &**sub).collect()
+        self.subs.iter().skip(has_other_actor.into()).map(|BorrowedStr(sub)| &**sub).collect()
     }
 
     /// The original name and subject identifier of each deleted user who had this verified address or full name.
@@ -241,7 +245,7 @@ impl SearchableEntry<'_> {
 }
 
 /// The value if it is a string, or the strings in it if it is an array.
-fn strings(value: &Value) -> impl Iterator<Item = &str> {
+fn string_values(value: &Value) -> impl Iterator<Item = &str> {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 

@@ -13,14 +13,14 @@ const MAX_OWNERS: usize = 65_536;
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The number of entries, and the start of the period in which they are counted.
-type Count = (u32, Tick);
+type PeriodCount = (u32, Tick);
 
 /// The counts of all owners.
 #[derive(Default)]
 pub struct Quotas {
-    own: BTreeMap<EntryId, Count>,
+    own: BTreeMap<EntryId, PeriodCount>,
     /// The counts of owners for which `own` had no room, by the first two bytes of their ids, which are hashes.
-    shared: BTreeMap<[u8; 2], Count>,
+    shared: BTreeMap<[u8; 2], PeriodCount>,
     pruned: Option<Tick>,
 }
 

@@ -4,49 +4,49 @@
 mod pulls;
 mod quota;
 
-pub use pulls::{Pull, PullResult};
+pub use pulls::{PendingPull, PullResult};
 
 use std::collections::BTreeMap;
 
-use pulls::Pulls;
+use pulls::PullTracker;
 use quota::Quotas;
 
 use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
 use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
-use crate::replica::requests::OpenQuestion;
+use crate::replica::requests::UndecidedRequest;
 use crate::state::EntryId;
 use crate::time::Tick;
 
-/// The most questions that may wait for slow work at one time.
+/// The maximum number of requests that may wait for slow work at one time.
 const MAX_WORKING: usize = 1024;
 
-/// All open questions.
+/// All pending requests.
 #[derive(Default)]
-pub struct PendingQuestions {
-    /// Questions whose slow work is under way.
-    working: BTreeMap<CallId, OpenQuestion>,
-    /// Questions that wait for peers.
-    pulls: Pulls,
+pub struct PendingRequests {
+    /// Requests whose slow work is in progress.
+    working: BTreeMap<CallId, UndecidedRequest>,
+    /// Requests that wait for peers.
+    pulls: PullTracker,
     quotas: Quotas,
     /// Answers that wait until peers hold a change.
     waiting: Vec<WaitingCaller>,
 }
 
-impl PendingQuestions {
+impl PendingRequests {
     /// Returns true if no more callers can wait.
     pub fn is_full(&self) -> bool {
         self.waiting.len() >= MAX_WAITING || self.working.len() >= MAX_WORKING
     }
 
-    /// Records that the slow work of a question begins.
-    pub fn begin_work(&mut self, call: CallId, pending: OpenQuestion) {
+    /// Records that a request's slow work has started.
+    pub fn begin_work(&mut self, call: CallId, pending: UndecidedRequest) {
         self.working.insert(call, pending);
     }
 
-    /// The question whose slow work is over.
-    pub fn end_work(&mut self, call: CallId) -> Option<OpenQuestion> {
+    /// Returns the request whose slow work has finished.
+    pub fn end_work(&mut self, call: CallId) -> Option<UndecidedRequest> {
         self.working.remove(&call)
     }
 
@@ -56,7 +56,7 @@ impl PendingQuestions {
     }
 
     /// Defers a response until its changes are replicated.
-    pub fn wait(&mut self, waiting: WaitingCaller) {
+    pub fn defer_response(&mut self, waiting: WaitingCaller) {
         self.waiting.push(waiting);
     }
 
@@ -70,7 +70,7 @@ impl PendingQuestions {
         self.waiting.iter().any(|waiting| waiting.until <= now)
     }
 
-    /// Removes and returns the answers that need not wait any longer: enough peers hold their changes, or their time is over.
+    /// Removes and returns the responses whose changes have replicated to enough peers, or that have timed out.
     pub fn take_satisfied(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done = |waiting: &WaitingCaller| {
             waiting.until <= now || waiting.needed.acked_peers(gossip).len() >= waiting.wanted
@@ -80,12 +80,12 @@ impl PendingQuestions {
         done
     }
 
-    /// Removes and returns all answers that wait for peers.
+    /// Removes and returns all responses that wait for peers.
     pub fn take_waiting(&mut self) -> Vec<WaitingCaller> {
         std::mem::take(&mut self.waiting)
     }
 
-    /// The times at which waiting questions must go on, each with the reason.
+    /// The times at which waiting requests must resume, each with the reason.
     pub fn deadlines(&self) -> impl Iterator<Item = (Tick, WakeReason)> {
         let concerns = self.waiting.iter().map(|waiting| (waiting.until, WakeReason::ConcernTimeout));
         concerns.chain(self.pulls.deadline().map(|at| (at, WakeReason::PullTimeout)))

@@ -1,7 +1,7 @@
-//! Records of former incarnations. A node whose disk was lost or restored from a backup may no longer publish keys
-//! whose tokens are still valid, and may publish keys that it had already retired. So every node keeps the last
-//! record of each such incarnation and passes it on. The record is dropped when the missing keys are published again
-//! or their last token has expired, and no retired key is published as usable.
+//! Retains the node records of previous incarnations. A node whose disk was lost or restored from a backup may no
+//! longer publish keys whose tokens are still valid, and may publish keys that it had already retired. So every node
+//! keeps the last record of each such incarnation and replicates it. The record is dropped when the missing keys are
+//! published again or their last token has expired, and no retired key is published as usable.
 //!
 //! Which records are kept depends only on the records that this node has seen and on the time.
 
@@ -22,11 +22,11 @@ use crate::wire::row;
 impl Journal {
     /// Keeps a record that is not the current one of its node, if it belongs to another incarnation and is still
     /// needed.
-    pub fn keep_former(&mut self, record: Arc<NodeRecord>, now: Wall) {
+    pub fn retain_previous_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
         let incarnation = (record.node, record.incarnation);
         let is_later = self.head.former.get(&incarnation).is_none_or(|known| known.version < record.version);
         if is_later && self.is_needed(&record, now) {
-            self.put_former(record);
+            self.store_previous_record(record);
             self.prune_former(Some(incarnation.0), now);
         }
     }
@@ -55,24 +55,24 @@ impl Journal {
         let kept = self.head.former.range((first, Incarnation(0))..=(last, Incarnation(u64::MAX)));
         let obsolete = kept.filter(|(_, record)| !self.is_needed(record, now)).map(|(incarnation, _)| *incarnation);
         for (node, incarnation) in obsolete.collect::<Vec<_>>() {
-            self.drop_former(node, incarnation);
+            self.drop_previous_record(node, incarnation);
         }
         let kept = node.into_iter().flat_map(|node| former_records_of(&self.head, node));
         let kept: Vec<Incarnation> = kept.map(|record| record.incarnation).collect();
         for incarnation in kept.iter().take(kept.len().saturating_sub(MAX_FORMER_INCARNATIONS)) {
-            self.drop_former(first, *incarnation);
+            self.drop_previous_record(first, *incarnation);
         }
     }
 
-    fn put_former(&mut self, record: Arc<NodeRecord>) {
+    fn store_previous_record(&mut self, record: Arc<NodeRecord>) {
         let (node, incarnation) = (record.node, record.incarnation);
-        self.put(Table::Records, row::former_key(node, incarnation), Some(row::record(&record)));
+        self.put_row(Table::Records, row::previous_record_key(node, incarnation), Some(row::encode_record(&record)));
         self.head.former.insert((node, incarnation), record);
         self.pending.keys = true;
     }
 
-    fn drop_former(&mut self, node: NodeId, incarnation: Incarnation) {
-        self.put(Table::Records, row::former_key(node, incarnation), None);
+    fn drop_previous_record(&mut self, node: NodeId, incarnation: Incarnation) {
+        self.put_row(Table::Records, row::previous_record_key(node, incarnation), None);
         self.head.former.remove(&(node, incarnation));
         self.pending.keys = true;
     }

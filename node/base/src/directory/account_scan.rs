@@ -1,4 +1,5 @@
-//! Reads all users of a recheck over one LDAP connection, with one search for each batch.
+//! Scans directory accounts for the periodic recheck of users. It uses one LDAP connection, and one search for each
+//! batch of users.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,17 +9,17 @@ use symbolon_core::login::{DirectoryAccount, DirectoryBatch};
 
 use super::group_cache::GroupCache;
 use super::hbac::Hbac;
-use super::server::{LdapSession, Servers};
+use super::server::{LdapServers, LdapSession};
 use super::{account_status, users};
 use crate::config::DirectorySettings;
 use crate::formats::dn::Dn;
 use crate::ports::{BoxFuture, Clock, DirectoryScan, PendingBatch};
 use crate::runtime::clock::SystemClock;
 
-pub(super) struct LdapSurvey {
-    servers: Arc<Servers>,
+pub(super) struct LdapAccountScan {
+    servers: Arc<LdapServers>,
     settings: Arc<DirectorySettings>,
-    /// The index of the server in use. A server that failed is not tried again during this survey.
+    /// The index of the server in use. A server that failed is not tried again during this scan.
     server: usize,
     session: Option<LdapSession>,
     problems: Vec<String>,
@@ -27,13 +28,13 @@ pub(super) struct LdapSurvey {
     hbac: Option<Hbac>,
     /// The mapped groups in which some user was found. They exist even if their entries are not readable.
     used_groups: BTreeSet<String>,
-    /// Why groups could not be read. The survey continues without them, so that revocations do not depend on groups.
+    /// Why groups could not be read. The scan continues without them, so that revocations do not depend on groups.
     group_problem: Option<String>,
 }
 
-impl LdapSurvey {
-    pub(super) fn new(servers: Arc<Servers>, settings: Arc<DirectorySettings>) -> LdapSurvey {
-        LdapSurvey {
+impl LdapAccountScan {
+    pub(super) fn new(servers: Arc<LdapServers>, settings: Arc<DirectorySettings>) -> LdapAccountScan {
+        LdapAccountScan {
             servers,
             settings,
             server: 0,
@@ -73,15 +74,15 @@ impl LdapSurvey {
         let now = SystemClock::default().now().wall;
         let (locked, active): (Vec<&SearchEntry>, Vec<&SearchEntry>) = found
             .iter()
-            .filter(|entry| account_status::is_person(entry))
+            .filter(|entry| account_status::is_user_account(entry))
             .partition(|entry| account_status::is_inactive(entry, now));
         let mut batch = DirectoryBatch::default();
         for person in locked {
-            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Locked);
+            batch.accounts.insert(users::permanent_id(person, &settings.id)?, DirectoryAccount::Locked);
         }
         let mut groups = Vec::new();
         if self.group_problem.is_none() {
-            match self.groups.resolve(session, settings, &active).await {
+            match self.groups.resolve_groups(session, settings, &active).await {
                 Ok(resolved) => groups = resolved,
                 Err(problem) => self.group_problem = Some(problem),
             }
@@ -98,13 +99,13 @@ impl LdapSurvey {
         for (index, person) in active.into_iter().enumerate() {
             let groups = groups.get(index).and_then(Option::as_ref);
             self.used_groups.extend(groups.into_iter().flat_map(|groups| groups.mapped.iter().cloned()));
-            let claims = groups.map(|groups| users::claims(person, settings, groups));
-            batch.accounts.insert(users::subject(person, &settings.id)?, DirectoryAccount::Active(claims));
+            let claims = groups.map(|groups| users::user_claims(person, settings, groups));
+            batch.accounts.insert(users::permanent_id(person, &settings.id)?, DirectoryAccount::Active(claims));
         }
         if batch.accounts.is_empty() {
             // Directories hide what the bind account may not read, and report no error.
             let sample = session.sample(&settings.people, &settings.filter, &[settings.id.as_str()]).await?;
-            batch.is_directory_empty = !sample.iter().any(|entry| users::subject(entry, &settings.id).is_ok());
+            batch.is_directory_empty = !sample.iter().any(|entry| users::permanent_id(entry, &settings.id).is_ok());
         }
         Ok(batch)
     }
@@ -116,7 +117,7 @@ impl LdapSurvey {
         let mut missing = Vec::new();
         for name in names {
             // Other mappings match values of `directory.groups_attribute` that are not entries.
-            if self.used_groups.contains(name) || !Dn::parse(name).is_some_and(|dn| dn.is_deep()) {
+            if self.used_groups.contains(name) || !Dn::parse(name).is_some_and(|dn| dn.has_multiple_rdns()) {
                 continue;
             }
             let mut session = self.take_session().await?;
@@ -129,7 +130,7 @@ impl LdapSurvey {
     }
 }
 
-impl DirectoryScan for LdapSurvey {
+impl DirectoryScan for LdapAccountScan {
     fn look_up<'a>(&'a mut self, subjects: &'a [String]) -> PendingBatch<'a> {
         Box::pin(async move {
             loop {

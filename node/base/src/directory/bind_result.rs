@@ -9,13 +9,13 @@ pub(super) const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
 /// Netscape's older control: the password has expired, or somebody else set it.
 const PASSWORD_EXPIRED: &str = "2.16.840.1.113730.3.4.4";
 
-/// Result codes of a bind that mean that the person is refused: inappropriateAuthentication, invalidCredentials, and
-/// what servers answer for accounts that are locked or whose password is too old. All other codes are server errors.
-const REFUSALS: &[u32] = &[19, 48, 49, 50, 53];
+/// Result codes of a bind that reject the user: inappropriateAuthentication, invalidCredentials, and the codes that
+/// servers return for locked accounts or expired passwords. All other codes are server errors.
+const REJECTION_CODES: &[u32] = &[19, 48, 49, 50, 53];
 
 /// The outcome of a bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum BindVerdict {
+pub(super) enum BindOutcome {
     #[error("the password is correct")]
     Accepted,
     /// The password is right, and has to be changed before it is used.
@@ -29,11 +29,11 @@ pub(super) enum BindVerdict {
     Refused,
 }
 
-/// The meaning of the answer to a bind.
+/// Interprets the response to a bind.
 ///
 /// # Errors
-/// The server failed, and did not judge the password.
-pub(super) fn verdict(result: &LdapResult) -> Result<BindVerdict, String> {
+/// The server failed without checking the password.
+pub(super) fn interpret_bind(result: &LdapResult) -> Result<BindOutcome, String> {
     let has_expired = result.ctrls.iter().any(|control| match control.1.ctype.as_str() {
         PASSWORD_POLICY => {
             control.1.val.as_deref().and_then(policy_error).is_some_and(|error| [0, 2].contains(&error))
@@ -42,26 +42,26 @@ pub(super) fn verdict(result: &LdapResult) -> Result<BindVerdict, String> {
         _ => false,
     });
     match result.rc {
-        0 | 49 if has_expired => Ok(BindVerdict::MustChange),
-        0 => Ok(BindVerdict::Accepted),
+        0 | 49 if has_expired => Ok(BindOutcome::MustChange),
+        0 => Ok(BindOutcome::Accepted),
         49 => Ok(from_diagnostic(&result.text)),
         // strongerAuthRequired and confidentialityRequired
         8 | 13 => {
             Err("the server accepts passwords only over TLS: remove directory.plain, or use ldaps://".to_owned())
         }
-        code if REFUSALS.contains(&code) => Ok(BindVerdict::Refused),
+        code if REJECTION_CODES.contains(&code) => Ok(BindOutcome::Refused),
         code => Err(format!("the bind failed with LDAP result code {code}")),
     }
 }
 
 /// Active Directory gives the reason as a Windows error in the text: `…, data 773, v1db1`. It returns the four codes
 /// matched here only if the password is right.
-fn from_diagnostic(text: &str) -> BindVerdict {
+fn from_diagnostic(text: &str) -> BindOutcome {
     let data = text.split_once("data ").map(|(_, rest)| rest.split([',', ' ']).next().unwrap_or_default());
     match data {
-        Some("532" | "773") => BindVerdict::MustChange,
-        Some("533" | "701") => BindVerdict::Inactive,
-        _ => BindVerdict::Refused,
+        Some("532" | "773") => BindOutcome::MustChange,
+        Some("533" | "701") => BindOutcome::Inactive,
+        _ => BindOutcome::Refused,
     }
 }
 

@@ -7,7 +7,7 @@ use crate::time::{Tick, Wall};
 const HOUR_MS: u64 = 3600 * 1000;
 
 /// The schedule of maintenance.
-pub struct Upkeep {
+pub struct MaintenanceSchedule {
     at: Tick,
     /// The obstacles to serving that the last check found.
     last_obstacles: Option<HealthFlags>,
@@ -21,14 +21,21 @@ pub struct Upkeep {
     renewed_hour: Option<u64>,
 }
 
-impl Upkeep {
+impl MaintenanceSchedule {
     /// Schedules the first maintenance run at this time.
-    pub fn new(at: Tick) -> Upkeep {
-        Upkeep { at, last_obstacles: None, purged_at: None, has_removed: false, swept_hour: None, renewed_hour: None }
+    pub fn new(at: Tick) -> MaintenanceSchedule {
+        MaintenanceSchedule {
+            at,
+            last_obstacles: None,
+            purged_at: None,
+            has_removed: false,
+            swept_hour: None,
+            renewed_hour: None,
+        }
     }
 
     /// When it is due next.
-    pub fn at(&self) -> Tick {
+    pub fn next_run_at(&self) -> Tick {
         self.at
     }
 
@@ -37,8 +44,8 @@ impl Upkeep {
         self.at = at;
     }
 
-    /// Remembers the obstacles to serving. Returns false if they are those that the last check found.
-    pub fn note_obstacles(&mut self, flags: &HealthFlags) -> bool {
+    /// Stores the health flags. Returns false if they have not changed since the last check.
+    pub fn update_health_flags(&mut self, flags: &HealthFlags) -> bool {
         self.last_obstacles.replace(flags.clone()).as_ref() != Some(flags)
     }
 
@@ -54,7 +61,7 @@ impl Upkeep {
     }
 
     /// A removed cell was merged.
-    pub fn note_removed(&mut self) {
+    pub fn record_removal(&mut self) {
         self.has_removed = true;
     }
 
