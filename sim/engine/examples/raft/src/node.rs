@@ -137,7 +137,7 @@ impl Node {
 
     fn tick(&mut self) {
         // raft-rs draws this timeout from `thread_rng`, which would make runs nondeterministic.
-        let jitter = KeyedRng::of(self.seed, self.raw.raft.term).below(ELECTION_TICKS as u64);
+        let jitter = KeyedRng::new(self.seed, self.raw.raft.term).below(ELECTION_TICKS as u64);
         self.raw.raft.set_randomized_election_timeout(ELECTION_TICKS + jitter as usize);
         if self.bug != Some("never-tick") {
             self.raw.tick();

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use raft_sim::Raft;
 use symbolon_engine::cluster::Simulation;
-use symbolon_engine::history::Kind;
-use symbolon_engine::hunt::hunt;
+use symbolon_engine::history::HistoryEvent;
+use symbolon_engine::mutant_search::find_mutant;
 use symbolon_engine::shrink::shrink;
 use symbolon_engine::testing::{assert_mutants_caught, assert_plan_passes, assert_seeds_pass};
 use symbolon_engine::{Inspection, Plan, World};
@@ -56,7 +56,7 @@ fn the_story_names_the_node_that_voted_twice() {
         };
         let mut entries = run.story.iter().flat_map(|sentence| &sentence.entries).map(|at| &history.entries[*at]);
         assert!(
-            entries.any(|entry| entry.kind == Kind::Down && entry.node.is_some_and(voted_twice)),
+            entries.any(|entry| entry.kind == HistoryEvent::Down && entry.node.is_some_and(voted_twice)),
             "{:#?}",
             run.story
         );
@@ -66,7 +66,7 @@ fn the_story_names_the_node_that_voted_twice() {
 /// The number of steps in the shrunk plan of a mutant's first failing seed, and that plan's run.
 fn shrunk_failure(bug: &str, first_seed: u64) -> (usize, Inspection) {
     let world = world().with_bug(Some(bug)).expect("a known mutant");
-    let catch = hunt(&world, first_seed, CPU_TIME).catch.expect("a failing seed");
-    let plan = shrink(&world, &catch.plan, world.bound()).expect("the plan fails again").plan;
+    let detection = find_mutant(&world, first_seed, CPU_TIME).catch.expect("a failing seed");
+    let plan = shrink(&world, &detection.plan, world.bound()).expect("the plan fails again").plan;
     (plan.acts(), world.inspect(&plan, None))
 }
