@@ -67,7 +67,7 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
         return cluster.skip(&why);
     };
     let (call, questions, requests, bind_names) = ask.into_parts();
-    // A call with a refresh token is not repeated: its app goes on to another node, which may exchange the token, and
+    // A call with a refresh token is not repeated: its app retries on another node, which may exchange the token, and
     // then the token must not be presented again.
     let repeats = !scheduler::must_be_refused(cluster) && !matches!(call, Call::Refresh { .. });
     // Neither is a code without PKCE: its arbiter may have granted it although the answer was 503.

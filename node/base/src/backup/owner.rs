@@ -29,7 +29,7 @@ impl FileOwner {
     /// An error of the file system.
     pub fn apply_to(&self, path: &Path) -> io::Result<bool> {
         if !rustix::process::geteuid().is_root() {
-            return Ok(true); // Whoever restores it runs it.
+            return Ok(true); // The user who restores the backup also runs the node.
         }
         let id = |file, wanted: &str| find_entry(file, |name, _| name == wanted).map(|(_, id)| id);
         let Some(user) = id(PASSWD_FILE, &self.user) else { return Ok(false) };

@@ -53,7 +53,7 @@ struct GroupPage<'a> {
     apps: GroupApps<'a>,
     /// The claims that all members of the group have.
     claims: ClaimList,
-    /// What was typed to add somebody, why it did not work, and who may be meant.
+    /// The name entered to add a member, the reason for its rejection, and the suggested users.
     typed: &'a str,
     problem: String,
     offered: Vec<GroupMemberRow<'a>>,

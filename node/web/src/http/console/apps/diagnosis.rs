@@ -17,7 +17,7 @@ const MAX_ADDRESS_CHARS: usize = 300;
 /// The explanation of a failed sign-in, with its remedies.
 pub(super) struct Diagnosis<'a> {
     pub(super) says: Vec<SafeHtml<'a>>,
-    pub(super) mends: Vec<AppRemedy<'a>>,
+    pub(super) remedies: Vec<AppRemedy<'a>>,
     /// Whether the first remedy needs care, because it would allow a URI whose host or port differs from the app's
     /// redirect URIs.
     pub(super) is_doubtful: bool,
@@ -97,7 +97,7 @@ impl FailureCause {
             let field = Some((field, value.to_owned()));
             AppRemedy { label, address: site.at(&format!("{own}/trial")), field }
         };
-        let (says, mends) = match self {
+        let (says, remedies) = match self {
             FailureCause::ClientAuthentication if client.auth_method.has_secret() => {
                 let new = AppRemedy::page_link(texts.app_secret.go(), site.at(&format!("{own}/secret")));
                 (vec![text.secret(app)], vec![new, settings()])
@@ -147,7 +147,7 @@ impl FailureCause {
             }
             _ => false,
         };
-        Diagnosis { says, mends, is_doubtful }
+        Diagnosis { says, remedies, is_doubtful }
     }
 }
 
@@ -161,8 +161,8 @@ impl<'a> Diagnosis<'a> {
     /// A user was denied access to the app. The remedy links to the page that explains why.
     pub(super) fn access_denied(console: &'a Console, (id, client): (&str, &Client), user: &str) -> Diagnosis<'a> {
         let (text, page) = (&console.app.text, format!("/ui/people/{}/why?app={}", url_safe(user), url_safe(id)));
-        let mends = vec![AppRemedy::page_link(text.person.see_why(), console.app.site().at(&page))];
-        Diagnosis { says: vec![text.app_trial.barred(user, &client.name)], mends, is_doubtful: false }
+        let remedies = vec![AppRemedy::page_link(text.person.see_why(), console.app.site().at(&page))];
+        Diagnosis { says: vec![text.app_trial.barred(user, &client.name)], remedies, is_doubtful: false }
     }
 
     /// A request had an unknown client id, and no request arrived with this app's id.
@@ -173,8 +173,8 @@ impl<'a> Diagnosis<'a> {
             "" => text.app_trouble.no_id(&client.name, id),
             named => text.app_trouble.other_id(named, &client.name, id),
         };
-        let mends = vec![AppRemedy::page_link(text.app_trial.settings(), settings)];
-        Diagnosis { says: vec![says], mends, is_doubtful: false }
+        let remedies = vec![AppRemedy::page_link(text.app_trial.settings(), settings)];
+        Diagnosis { says: vec![says], remedies, is_doubtful: false }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::http::admin::cluster_audit::{self, AuditRequest};
 const MAX_SHOWN: usize = 5;
 /// How many audit lines are searched for changes. Many lines are only sign-ins.
 const MAX_SCANNED: usize = 200;
-/// The shortest and the longest interval between reads of the audit trails while somebody watches.
+/// The shortest and the longest interval between reads of the audit logs while the page is open.
 const MIN_INTERVAL_MS: u64 = 2_000;
 const MAX_INTERVAL_MS: u64 = 30_000;
 /// A page waits this long for other nodes, and then shows what this node has.

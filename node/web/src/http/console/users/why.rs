@@ -263,7 +263,7 @@ pub(in crate::http::console) async fn check_access(
     }
 }
 
-/// The button for a new link, unless only somebody else can restore the user's access.
+/// The button for a new link, unless the caller cannot restore the user's access.
 fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
     let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
     let address = || console.app.site().at(&format!("{}/link", user_path(name)));
