@@ -25,7 +25,7 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 # is the snapshot test that the README runs.
 BINARIES = --workspace --bins --test scenarios
 BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),--bins)
-MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
+MUTANTS = --features mutants
 # The raft-rs example is a separate workspace.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 

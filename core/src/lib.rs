@@ -33,6 +33,9 @@ pub mod time;
 pub mod uri;
 pub mod wire;
 
+/// Whether this is a `dev` build. Other crates cannot detect that, because only the core has debug assertions.
+pub const IS_DEV_BUILD: bool = cfg!(debug_assertions);
+
 // Released names.
 #[doc(hidden)]
 pub use self::request as ask;

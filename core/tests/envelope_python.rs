@@ -12,7 +12,7 @@ use symbolon_core::wire::packet;
 
 use crate::common::envelope::{Node, node};
 
-const READER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/independent/reader.py");
+const READER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/independent/reader.py");
 
 fn python() -> Command {
     Command::new(std::env::var_os("PYTHON").unwrap_or_else(|| "python3".into()))

@@ -98,7 +98,7 @@ fn handshake_frames_match_golden_file() {
     let (answer, _) = SESSION.end(&secrets, 5, 2).respond_to_hello(&hello);
     let header = *secrets.sign_request(SYNC, b"frame").expect("it has a secret").header();
     let written = [&hello[..], &answer, &header].map(|bytes| HEXLOWER.encode(bytes) + "\n").concat();
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/link-v1.hex");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/link-v1.hex");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(path, &written).expect("the golden file is written");
     }

@@ -135,17 +135,3 @@ mod saml;
 mod settings;
 mod settings_general;
 mod user_index;
-
-/// Cargo does not look for tests in this folder, so a file that is missing above would never run.
-#[test]
-fn every_file_of_this_folder_is_listed() {
-    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests")).unwrap() {
-        let path = entry.unwrap().path();
-        let is_module = path.extension().is_some_and(|ending| ending == "rs") || path.join("mod.rs").exists();
-        if is_module && !path.ends_with("main.rs") {
-            let wanted = format!("mod {};", path.file_stem().unwrap().display());
-            let is_listed = include_str!("main.rs").lines().any(|line| line == wanted);
-            assert!(is_listed, "add `{wanted}` to core/tests/main.rs");
-        }
-    }
-}

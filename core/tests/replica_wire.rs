@@ -164,7 +164,7 @@ fn unhex(text: &str) -> Vec<u8> {
 /// Asserts that the bytes match a golden file, which is kept for ever. `UPDATE_GOLDEN=1` writes the file; use that only
 /// for a new version.
 fn assert_golden(name: &str, bytes: &[u8]) {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(name);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(&path, hex(bytes) + "\n").expect("the golden file is written");
     }

@@ -133,7 +133,7 @@ const QUICK: BenchConfig = BenchConfig {
 };
 
 pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
-    if cfg!(debug_assertions) && !arguments.quick {
+    if symbolon_core::IS_DEV_BUILD && !arguments.quick {
         let problem = "benchmarks require a release build; first run: cargo build --release --bins";
         bail!(UsageError(problem.into()));
     }

@@ -1,5 +1,5 @@
-//! Checks that every test file is compiled. In crates with `autotests = false`, Cargo silently ignores a file that is
-//! neither a `[[test]]` of the manifest nor a module of one.
+//! Checks that every test file and assertion is compiled. In crates with `autotests = false`, Cargo silently ignores a
+//! file that is neither a `[[test]]` of the manifest nor a module of one.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::source::{self, Source};
 use crate::{Finding, uphold};
 
 /// The crates whose tests are listed by hand.
-const CRATES: [&str; 3] = ["core", "node", "sim"];
+const CRATES: [&str; 3] = ["core/tests", "node", "sim"];
 
 fn uncompiled_tests(sources: &[Source], krate: &str) -> Vec<Finding> {
     let find = |path: &str| sources.iter().find(|source| source.path == path);
@@ -30,7 +30,7 @@ fn uncompiled_tests(sources: &[Source], krate: &str) -> Vec<Finding> {
         let dir = if name == "mod.rs" || roots.contains(&path) { parent } else { path.trim_end_matches(".rs") };
         pending.extend(modules(file).flat_map(|name| [format!("{dir}/{name}.rs"), format!("{dir}/{name}/mod.rs")]));
     }
-    let tests = format!("{krate}/tests/");
+    let tests = format!("{}/tests/", krate.trim_end_matches("/tests"));
     let files = sources.iter().filter(|source| source.is_rust() && source.path.starts_with(&tests));
     let right =
         format!("a `mod` line in {tests}main.rs or in its parent module, or a [[test]] in {krate}/Cargo.toml");
@@ -64,4 +64,17 @@ fn a_test_file_outside_all_binaries_is_found() {
     let found = uncompiled_tests(&sources.map(|(path, text)| Source::new(path, text)), "sim");
     let paths: Vec<&str> = found.iter().map(|finding| finding.path.as_str()).collect();
     assert_eq!(paths, ["sim/tests/listed/forgotten.rs", "sim/tests/commented.rs"]);
+}
+
+#[test]
+fn only_the_core_uses_debug_assertions() {
+    let mut findings = Vec::new();
+    for file in source::project().iter().filter(|file| file.is_rust() && !file.path.starts_with("core/src/")) {
+        for (line, number) in file.code.lines().zip(1..) {
+            if ["debug_assert!", "debug_assert_", "debug_assertions)"].iter().any(|word| line.contains(word)) {
+                findings.push(Finding::new(&file.path, number, "no profile enables this assertion", "`assert!`"));
+            }
+        }
+    }
+    uphold("binaries::only_the_core_uses_debug_assertions", &findings);
 }

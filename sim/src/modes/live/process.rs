@@ -126,7 +126,7 @@ pub fn node_binary() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let found = own.ancestors().skip(1).take(2).map(|dir| dir.join("symbolon")).find(|path| path.is_file());
     found.ok_or_else(|| {
-        let release = if cfg!(debug_assertions) { "" } else { " --release" };
+        let release = if symbolon_core::IS_DEV_BUILD { "" } else { " --release" };
         let dir = own.parent().unwrap_or(Path::new(".")).display();
         anyhow!("the `symbolon` binary is not in {dir}; build it with: cargo build -p symbolon-node{release}")
     })
