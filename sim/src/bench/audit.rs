@@ -10,7 +10,8 @@ use symbolon_core::time::Wall;
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
-use super::pages::{TEAM, USERS_PER_APP, get, login_name, populate};
+use super::pages::{USERS_PER_APP, get, populate};
+use super::population::{TEAM, login_name};
 use crate::client::api::Session;
 use crate::client::http::HttpRequest;
 use crate::modes::live::cluster::{PASSWORD, USER};
@@ -33,7 +34,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
         (&cluster.nodes()[0], Wall::from_seconds(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs()));
     print_note(&format!("creating {} users …", config.page_users));
     let admin = node.api.login(USER, PASSWORD).await?;
-    let app = populate(&node.api, &admin, config.page_users, config.page_users.div_ceil(USERS_PER_APP)).await?;
+    let app = populate(&cluster, &admin, config.page_users, config.page_users.div_ceil(USERS_PER_APP)).await?;
     let pages = pages_to_measure(config, &app, now);
     node.stop().await?;
     let (_, short_mib) = measure_pages(&cluster, &pages, config.visits / 10).await?;

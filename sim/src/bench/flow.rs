@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
+use super::population::{self, login_name};
 use super::tokens::{bare_client, launch_bare};
 use crate::client::api::{Api, Client, Session};
 use crate::client::{CallResult, redemption_form, refresh_form};
@@ -49,7 +50,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     cluster.start().await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let mut ours =
-        FlowServer { pid: node.pid().await?, users: sign_in(&node.api, add_users_and_app(&node.api).await?).await? };
+        FlowServer { pid: node.pid().await?, users: sign_in(&node.api, add_users_and_app(&cluster).await?).await? };
     let dir = cluster.dir().to_str().context("the directory path is not valid UTF-8")?;
     let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
     let trust = TlsTrust::pinned(CertificateDer::from_pem_file(
@@ -60,7 +61,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
         users: sign_in(&Api::new(loopback_client(port, trust)), bare_client()).await?,
     };
     let mut figures = Vec::new();
-    for (name, is_refresh, goal) in [("code_flow", false, Some(Goal::AtMost(1.6))), ("refresh", true, None)] {
+    for (name, is_refresh, goal) in [("code_flow", false, Some(Goal::AtMost(1.5))), ("refresh", true, None)] {
         let (mut our_sum, mut bare_sum) = (FlowCost::default(), FlowCost::default());
         for turn in 0..config.slices * 2 {
             let (side, sum) =
@@ -77,11 +78,10 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
 }
 
 /// Adds the users and the app to the node.
-async fn add_users_and_app(api: &Api) -> Result<Client> {
+async fn add_users_and_app(cluster: &Cluster) -> Result<Client> {
+    population::add_users(cluster, USER_COUNT as u64).await?;
+    let api = &cluster.nodes()[0].api;
     let admin = api.login(USER, PASSWORD).await?;
-    for number in 0..USER_COUNT {
-        api.add_user(&admin, &name(number), Some(PASSWORD), false).await?;
-    }
     let auth = Auth::ClientSecretBasic;
     api.create(&admin, &CreateClient { client: "bench".into(), auth, app: true, ..CreateClient::default() }).await
 }
@@ -89,14 +89,10 @@ async fn add_users_and_app(api: &Api) -> Result<Client> {
 async fn sign_in(api: &Api, app: Client) -> Result<Vec<FlowUser>> {
     let (app, mut users) = (Arc::new(app), Vec::with_capacity(USER_COUNT));
     for number in 0..USER_COUNT {
-        let session = api.login(&name(number), PASSWORD).await?;
+        let session = api.login(&login_name(number as u64), PASSWORD).await?;
         users.push(FlowUser { api: api.clone(), app: app.clone(), session, refresh: String::new() });
     }
     Ok(users)
-}
-
-fn name(number: usize) -> String {
-    format!("person-{number}")
 }
 
 impl FlowServer {

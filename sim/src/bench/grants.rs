@@ -1,15 +1,18 @@
 //! Measures the cost of active grants: the memory of both nodes, the gossip between them, and refresh latency. The
 //! app is a public client, so its refresh tokens are single-use and every node stores each grant's rotation state.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
 use super::figure::Figure;
+use super::population::{self, login_name};
 use super::{BenchConfig, consenting_request, replication, run_concurrently};
 use crate::client::api::{Api, Client, GossipStats, Session};
 use crate::client::{CallResult, redemption_form, refresh_form};
+use crate::modes::live::cluster::PASSWORD;
 use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::numbers::quantile;
 use crate::plan::action::{Auth, CreateClient};
@@ -20,11 +23,13 @@ use crate::report::print_note;
 const USER_COUNT: usize = 128;
 /// The number of concurrent users while refreshes are timed. It is small so that requests do not queue.
 const TIMED_USERS: usize = 2;
+/// The pause between the refreshes that look for a stall.
+const PROBE_INTERVAL: Duration = Duration::from_millis(5);
 /// The second node must hold all grants within this time.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A signed-in user, and the app's latest refresh token for that user.
-struct GrantClient {
+pub(super) struct GrantClient {
     api: Api,
     client: Arc<Client>,
     session: Session,
@@ -37,7 +42,8 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::create_files(&layout).await?;
     cluster.start().await?;
     let admins = cluster.bootstrap().await?;
-    let mut users = sign_in(&cluster, &admins[0]).await?;
+    population::add_users(&cluster, USER_COUNT as u64).await?;
+    let mut users = sign_in(&cluster.nodes()[0].api, &admins[0], USER_COUNT).await?;
     replication::await_convergence(&cluster, &admins, REPLICATION_TIMEOUT).await?;
     let (mut figures, mut open) = (Vec::new(), 0);
     for wanted in config.grants {
@@ -74,16 +80,13 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Adds the users, and signs them in at the first node.
-async fn sign_in(cluster: &Cluster, admin: &Session) -> Result<Vec<GrantClient>> {
-    let api = &cluster.nodes()[0].api;
+/// Creates the app, and signs in this many users.
+pub(super) async fn sign_in(api: &Api, admin: &Session, count: usize) -> Result<Vec<GrantClient>> {
     let app = CreateClient { client: "bench".into(), auth: Auth::None, ..CreateClient::default() };
     let client = Arc::new(api.create(admin, &app).await?);
-    let mut users = Vec::with_capacity(USER_COUNT);
-    for number in 0..USER_COUNT {
-        let (name, password) = (format!("person-{number}"), format!("password for user {number}"));
-        api.add_user(admin, &name, Some(&password), false).await?;
-        let session = api.login(&name, &password).await?;
+    let mut users = Vec::with_capacity(count);
+    for number in 0..count {
+        let session = api.login(&login_name(number as u64), PASSWORD).await?;
         users.push(GrantClient { api: api.clone(), client: client.clone(), session, refresh: String::new() });
     }
     Ok(users)
@@ -111,7 +114,7 @@ async fn wait_for_grants(cluster: &Cluster, admins: &[Session]) -> Result<()> {
 
 impl GrantClient {
     /// Opens this many grants, each as if the app were on another device, and refreshes the tokens of each grant once.
-    async fn open_grants(mut self, count: usize) -> Result<GrantClient> {
+    pub(super) async fn open_grants(mut self, count: usize) -> Result<GrantClient> {
         for _ in 0..count {
             let code = self.api.authorize(&self.client, &self.session, &consenting_request()).await?;
             self.refresh = self.request_tokens(redemption_form(&code)).await?;
@@ -128,6 +131,26 @@ impl GrantClient {
             latencies_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
         Ok((self, latencies_us))
+    }
+
+    /// Refreshes repeatedly while `operation` runs, and returns the longest response time.
+    pub(super) async fn measure_longest_refresh<T>(
+        &mut self,
+        operation: impl Future<Output = Result<T>>,
+    ) -> Result<Duration> {
+        let is_done = Cell::new(false);
+        let probe = async {
+            let mut longest = Duration::ZERO;
+            while !is_done.get() {
+                let begin = Instant::now();
+                self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
+                longest = longest.max(begin.elapsed());
+                tokio::time::sleep(PROBE_INTERVAL).await;
+            }
+            anyhow::Ok(longest)
+        };
+        let (longest, ()) = tokio::try_join!(probe, async { operation.await.map(|_| is_done.set(true)) })?;
+        Ok(longest)
     }
 
     /// Sends this token request, and returns the new refresh token.

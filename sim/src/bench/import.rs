@@ -1,13 +1,12 @@
 //! Measures how the time and memory of `symbolon import` grow with the number of users.
 
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
-use super::users::PASSWORD_HASH;
+use super::population::prepare_import;
 use crate::modes::live::{Cluster, ClusterLayout, proc};
 use crate::report::print_note;
 
@@ -36,16 +35,14 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Imports users with a hash and two groups each into a new node, and returns the values of [`FIGURES`].
+/// Imports users into a new node, and returns the values of [`FIGURES`].
 async fn measure_import(users: u64) -> Result<[f64; 3]> {
     print_note(&format!("importing {users} users …"));
     let mut cluster = Cluster::create_files(&ClusterLayout { tls: false, ..ClusterLayout::with_nodes(1) }).await?;
     cluster.start().await?;
-    let row = |n| format!("user{n},User {n},user{n}@example.org,\"{PASSWORD_HASH}\",\"staff,team{}\"\n", n % 100);
-    let (file, rows) = (cluster.dir().join("users.csv"), (0..users).map(row).collect::<String>());
-    std::fs::write(&file, format!("username,name,email,password_hash,groups\n{rows}"))?;
+    let mut command = prepare_import(&cluster, 0..users)?;
     let (node, begin) = (&cluster.nodes()[0], Instant::now());
-    let mut command = node.command().args(["import", "csv", "--yes"]).arg(&file).stdout(Stdio::null()).spawn()?;
+    let mut command = command.spawn()?;
     let mut command_peak = 0;
     let status = loop {
         command_peak = command.id().and_then(proc::peak_resident_bytes).unwrap_or(command_peak);

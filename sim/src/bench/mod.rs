@@ -14,6 +14,7 @@ mod load;
 mod machine;
 mod modes;
 mod pages;
+mod population;
 mod replication;
 mod tokens;
 mod users;
@@ -40,6 +41,9 @@ pub struct BenchOptions {
     /// Runs each benchmark briefly, as a smoke test. The results are not representative.
     #[arg(long)]
     quick: bool,
+    /// Also measures 1,000,000 users and 640,000 grants, which takes much longer.
+    #[arg(long, conflicts_with = "quick")]
+    large: bool,
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<BenchSuite>,
@@ -66,7 +70,7 @@ enum BenchSuite {
     Spread,
     /// Traffic and memory usage of an idle, converged cluster.
     Idle,
-    /// Resource usage of a node with 10,000, 100,000 and 1,000,000 users.
+    /// Memory, joining, queries, sign-in bursts and refresh delays with 10,000 and 100,000 users.
     Users,
     /// Time and peak memory of `symbolon import` with 10,000 and 100,000 users.
     Import,
@@ -74,7 +78,7 @@ enum BenchSuite {
     Pages,
     /// Response times of audit searches and reports, and memory usage, with 100,000 users and 1,000,000 audit entries.
     Audit,
-    /// Resource usage of a node with 64,000 and 640,000 active grants that have single-use refresh tokens.
+    /// Resource usage of a node with 64,000 active grants that have single-use refresh tokens.
     Grants,
     /// Seeds per CPU-second in core and turmoil mode.
     Worlds,
@@ -108,17 +112,18 @@ struct BenchConfig {
 }
 
 const FULL: BenchConfig = BenchConfig {
-    slice: Duration::from_secs(2),
-    slices: 6,
+    slice: Duration::from_secs(1),
+    slices: 4,
     changes: 200,
     idle: Duration::from_secs(64),
-    users: &[10_000, 100_000, 1_000_000],
+    users: &[10_000, 100_000],
     imports: [10_000, 100_000],
-    grants: &[64_000, 640_000],
+    grants: &[64_000],
     page_users: 100_000,
-    visits: 300,
+    visits: 200,
     audit_entries: 1_000_000,
 };
+const LARGE: BenchConfig = BenchConfig { users: &[10_000, 100_000, 1_000_000], grants: &[64_000, 640_000], ..FULL };
 const QUICK: BenchConfig = BenchConfig {
     slice: Duration::from_millis(500),
     slices: 2,
@@ -137,7 +142,8 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
         let problem = "benchmarks require a release build; first run: cargo build --release --bins";
         bail!(UsageError(problem.into()));
     }
-    let config = if arguments.quick { QUICK } else { FULL };
+    let full = if arguments.large { LARGE } else { FULL };
+    let config = if arguments.quick { QUICK } else { full };
     let config = BenchConfig { page_users: arguments.people.unwrap_or(config.page_users), ..config };
     let is_selected = |part| arguments.only.is_empty() || arguments.only.contains(&part);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;

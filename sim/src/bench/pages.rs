@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::figure::{Figure, Goal};
+use super::population::{self, ALL_USERS_GROUP, RARE_NAME, TEAM, first_and_last_name, login_name};
 use super::{BenchConfig, consenting_request, run_concurrently};
 use crate::client::api::{Api, Session};
 use crate::client::http::HttpRequest;
@@ -23,22 +24,13 @@ use crate::report::print_note;
 
 /// The target response time of each page, in milliseconds.
 const GOAL_MS: f64 = 50.0;
-/// The number of users or apps that are added concurrently.
+/// The number of apps that are added concurrently.
 const CONCURRENCY: usize = 64;
 pub(super) const USERS_PER_APP: u64 = 100;
 /// The number of apps that have one user's consent, and the number of users who are denied access to one app.
 const LONG_LIST_LEN: usize = 100;
 /// The number of overviews that are open at the same time.
 const OVERVIEWS: u64 = 200;
-
-const FIRST_NAMES: [&str; 10] = ["Ada", "Maria", "Jörg", "Christina", "Wei", "Olga", "Tom", "Zoë", "Samira", "Ken"];
-const LAST_NAMES: [&str; 10] =
-    ["Smith", "Müller", "García", "Nguyen", "Rossi", "Okafor", "Ivanova", "Dubois", "Tanaka", "Novák"];
-/// A name that only one user has, for benchmarking a selective search.
-const RARE_NAME: &str = "Augusta Lovelace";
-/// The names of two groups: one contains all users, and the other 1% of them.
-const ALL_USERS_GROUP: &str = "everybody";
-pub(super) const TEAM: &str = "team";
 
 /// Measures each page on a node with the configured number of users.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
@@ -49,7 +41,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let admin = api.login(USER, PASSWORD).await?;
     let apps = config.page_users.div_ceil(USERS_PER_APP);
     print_note(&format!("creating {} users and {apps} apps …", config.page_users));
-    let app = populate(&api, &admin, config.page_users, apps).await?;
+    let app = populate(&cluster, &admin, config.page_users, apps).await?;
 
     print_note(&format!("requesting each page {} times …", config.visits));
     let mut pages = pages_to_measure(&api, &admin, &app).await?;
@@ -114,7 +106,7 @@ async fn pages_to_measure(api: &Api, admin: &Session, app: &str) -> Result<Vec<M
     let first = get(api, admin, "/ui/audit").await?;
     let older = first.split_once("before=").and_then(|(_, rest)| rest.split('"').next());
     let older = format!("/ui/audit?before={}", older.context("the audit log has only one page")?);
-    let (rare, person) = (RARE_NAME.replace(' ', "+"), login_name(7));
+    let (rare, person) = (format!("{}+{}", RARE_NAME.0, RARE_NAME.1), login_name(7));
     let pages = [
         ("overview", "/ui/overview".to_owned()),
         ("apps", "/ui/apps".to_owned()),
@@ -168,15 +160,9 @@ async fn post(api: &Api, session: &Session, body: &Value) -> Result<()> {
 }
 
 /// Adds all users and apps. Returns the ID of an app to which many users are denied access.
-pub(super) async fn populate(api: &Api, admin: &Session, users: u64, apps: u64) -> Result<String> {
-    for group in [ALL_USERS_GROUP, TEAM] {
-        api.put(admin, "groups", group, &json!({ "description": "Benchmark group" })).await?;
-    }
-    run_concurrently(CONCURRENCY, 0..users, |number| {
-        let (api, admin) = (api.clone(), admin.clone());
-        async move { post(&api, &admin, &user_json(number)).await }
-    })
-    .await?;
+pub(super) async fn populate(cluster: &Cluster, admin: &Session, users: u64, apps: u64) -> Result<String> {
+    population::add_users(cluster, users).await?;
+    let api = &cluster.nodes()[0].api;
     let clients = run_concurrently(CONCURRENCY, 0..apps, |number| {
         let (api, admin, client) = (api.clone(), admin.clone(), format!("App {number}"));
         let new = CreateClient { client, auth: Auth::None, asks: true, ..CreateClient::default() };
@@ -207,19 +193,8 @@ async fn keep_adding_users(api: Api, admin: Session, from: u64) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn login_name(number: u64) -> String {
-    let (first, last) = first_and_last_name(number);
-    let plain = |name: &str| name.chars().filter(char::is_ascii).collect::<String>().to_lowercase();
-    format!("{}.{}.{number}", plain(first), plain(last))
-}
-
-fn first_and_last_name(number: u64) -> (&'static str, &'static str) {
-    (FIRST_NAMES[(number % 10) as usize], LAST_NAMES[(number / 10 % 10) as usize])
-}
-
 fn user_json(number: u64) -> Value {
     let ((first, last), login_name) = (first_and_last_name(number), login_name(number));
-    let name = if number == 1234 { RARE_NAME.to_owned() } else { format!("{first} {last}") };
-    let groups = if number.is_multiple_of(100) { vec![ALL_USERS_GROUP, TEAM] } else { vec![ALL_USERS_GROUP] };
+    let (name, groups) = (format!("{first} {last}"), [ALL_USERS_GROUP]);
     json!({ "username": login_name, "name": name, "email": format!("{login_name}@example.org"), "groups": groups })
 }

@@ -23,7 +23,6 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 const BLOCKED_FOR: Duration = Duration::from_secs(2);
 
 /// A server under load, and the requests that it gets.
-#[derive(Clone)]
 pub(super) struct LoadTarget {
     port: u16,
     pid: u32,
@@ -49,7 +48,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let log = cluster.dir().join("bare.log");
     let (process, bare) = start_bare(workers, &log).await?;
     let mut figures = Vec::new();
-    for (kind, cpu_goal) in [("token", Some(Goal::AtMost(1.35))), ("introspect", None)] {
+    for (kind, cpu_goal) in [("token", Some(Goal::AtMost(1.2))), ("introspect", None)] {
         let (mut our_sum, mut bare_sum) = (LoadTotals::default(), LoadTotals::default());
         for turn in 0..config.slices * 2 {
             let (target, sum) =
@@ -150,11 +149,6 @@ impl LoadTarget {
     /// A server for which the caller has its own requests.
     pub(super) fn new(port: u16, pid: u32) -> LoadTarget {
         LoadTarget { port, pid, token: Vec::new(), introspect: Vec::new() }
-    }
-
-    /// This server after a restart, with its new process id.
-    pub(super) fn with_pid(&self, pid: u32) -> LoadTarget {
-        LoadTarget { pid, ..self.clone() }
     }
 }
 
