@@ -2,6 +2,8 @@
 //! outside this module do.
 
 use std::cmp::Ordering;
+use std::fmt;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use super::clock::Hlc;
@@ -41,11 +43,45 @@ pub struct Sibling<V> {
 }
 
 /// One key's state: the latest op of every replica that ever changed it. A cell without siblings is *empty*: it
-/// records that the key was removed. Cloning is O(1).
+/// records that the key was removed. Cloning it clones at most one value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cell<V> {
     /// At least one op, sorted by replica, and at most one for each replica.
-    ops: Arc<[Op<V>]>,
+    ops: OpList<V>,
+}
+
+/// The ops of a cell. Most keys are only ever written by one replica, and their op needs no allocation.
+#[derive(Clone, PartialEq, Eq)]
+enum OpList<V> {
+    One(Op<V>),
+    /// Never a single op, so that equal lists have the same variant.
+    Many(Arc<[Op<V>]>),
+}
+
+impl<V> From<Vec<Op<V>>> for OpList<V> {
+    fn from(ops: Vec<Op<V>>) -> Self {
+        match <[Op<V>; 1]>::try_from(ops) {
+            Ok([op]) => OpList::One(op),
+            Err(ops) => OpList::Many(ops.into()),
+        }
+    }
+}
+
+impl<V> Deref for OpList<V> {
+    type Target = [Op<V>];
+
+    fn deref(&self) -> &[Op<V>] {
+        match self {
+            OpList::One(op) => std::slice::from_ref(op),
+            OpList::Many(ops) => ops,
+        }
+    }
+}
+
+impl<V: fmt::Debug> fmt::Debug for OpList<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
 }
 
 /// The sibling that was written last: the one with the greatest timestamp, then with the greatest dot. A timestamp after `until` comes from a
@@ -141,7 +177,7 @@ impl<V: Clone> Cell<V> {
     pub(super) fn without_siblings(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
         self.siblings()
             .any(|sibling| gone(sibling.dot))
-            .then(|| Cell { ops: self.ops.iter().map(|op| op.superseded_if(gone(op.dot))).collect() })
+            .then(|| Cell { ops: Vec::from_iter(self.ops.iter().map(|op| op.superseded_if(gone(op.dot)))).into() })
     }
 }
 
@@ -191,7 +227,7 @@ impl<V> Cell<V> {
     /// names the same value everywhere.
     pub(super) fn same_dots(&self, other: &Cell<V>) -> bool {
         let shape = |op: &Op<V>| (op.dot, op.value.is_some());
-        Arc::ptr_eq(&self.ops, &other.ops) || self.ops.iter().map(shape).eq(other.ops.iter().map(shape))
+        self.ops.iter().map(shape).eq(other.ops.iter().map(shape))
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod cell;
 mod clock;
+mod compact_map;
 mod delta;
 mod digest;
 mod dot;

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::{Bound, RangeBounds};
 
-use imbl::{OrdMap, OrdSet};
+use imbl::OrdSet;
 
 use super::cell::{Cell, Op};
 use super::clock::Hlc;
+use super::compact_map::CompactMap;
 use super::delta::{Changes, Delta};
 use super::digest::{BUCKETS, BucketSums, Digest, Fingerprint, KeyHash};
 use super::dot::{Dot, MAX_SEQ, ReplicaId};
@@ -25,7 +26,7 @@ use crate::mutants::{Mutant, enforce, mutate, trigger};
 pub struct DottedStore<K: Ord + Clone, V: Clone> {
     vector: VersionVector,
     floor: VersionVector,
-    cells: OrdMap<K, Cell<V>>,
+    cells: CompactMap<K, Cell<V>>,
     index: DotIndex<K>,
     /// The cells without siblings, sorted by the timestamp of their latest op, so that garbage collection scans only
     /// these.
@@ -39,7 +40,7 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
         DottedStore {
             vector: VersionVector::new(),
             floor: VersionVector::new(),
-            cells: OrdMap::new(),
+            cells: CompactMap::new(),
             index: DotIndex::default(),
             empty: OrdSet::new(),
             digest: BucketSums::default(),
@@ -159,7 +160,9 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         if !cell.is_live() {
             self.empty.insert((cell.last_modified(), key.clone()));
         }
-        self.cells.insert(key, cell).is_none()
+        let len_before = self.len();
+        self.cells.insert(key, cell);
+        self.len() > len_before
     }
 
     /// Restores to the index the ops of one replica, each with the key that it changed.
@@ -195,7 +198,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     fn apply(&mut self, replica: ReplicaId, key: K, value: Option<V>, hlc: Hlc) -> Dot {
         let mut last = self.vector.get(replica);
         mutate!(CounterFromCells, {
-            last = self.cells.values().filter_map(|cell| Some(cell.op_of(replica)?.dot.seq)).max().unwrap_or(0);
+            last = self.cells.iter().filter_map(|(_, cell)| Some(cell.op_of(replica)?.dot.seq)).max().unwrap_or(0);
         });
         let dot = replica.dot(last + 1);
         let before = self.cells.get(&key).cloned();
