@@ -22,6 +22,7 @@ mod audit_entries;
 mod audit_replication;
 mod crdt_campaign;
 mod crdt_expiring;
+mod crdt_large_store;
 mod crdt_laws;
 #[cfg(feature = "mutants")]
 mod crdt_mutants;

@@ -1,6 +1,6 @@
 //! Builds a store from the cells that are read from disk, one by one.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use super::cell::Cell;
 use super::delta::check_bounds;
@@ -13,9 +13,11 @@ use super::vector::VersionVector;
 /// A store that is being loaded.
 pub struct StoreLoader<K: Ord + Clone, V: Clone> {
     store: DottedStore<K, V>,
-    order: DenseInsertOrder<(K, Cell<V>)>,
-    /// For each replica its ops, with the keys that they changed.
-    dots: BTreeMap<ReplicaId, Vec<(u64, K)>>,
+    /// The dots seen so far, as a sparse bitmap: one word for each replica and run of 64 sequence numbers.
+    dots: BTreeMap<(ReplicaId, u64), u64>,
+    /// The join of the cells' contexts.
+    context: VersionVector,
+    has_duplicate_dot: bool,
     has_duplicate_key: bool,
 }
 
@@ -23,8 +25,9 @@ impl<K: Ord + Clone, V: Clone> Default for StoreLoader<K, V> {
     fn default() -> Self {
         StoreLoader {
             store: DottedStore::new(),
-            order: DenseInsertOrder::default(),
             dots: BTreeMap::new(),
+            context: VersionVector::new(),
+            has_duplicate_dot: false,
             has_duplicate_key: false,
         }
     }
@@ -34,20 +37,17 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
     /// Adds one cell. Cells that come sorted by key take the least memory.
     pub fn add_cell(&mut self, key: K, cell: Cell<V>) {
         for dot in cell.context() {
-            self.dots.entry(dot.replica).or_default().push((dot.seq, key.clone()));
+            let (word, bit) = (self.dots.entry((dot.replica, dot.seq / 64)).or_default(), 1 << (dot.seq % 64));
+            self.has_duplicate_dot |= *word & bit != 0;
+            *word |= bit;
+            self.context.raise(dot.replica, dot.seq);
         }
-        if let Some((key, cell)) = self.order.next((key, cell)) {
-            self.insert(key, cell);
-        }
-    }
-
-    fn insert(&mut self, key: K, cell: Cell<V>) {
         self.has_duplicate_key |= !self.store.restore_cell(key, cell);
     }
 
     /// The number of cells added so far.
     pub fn len(&self) -> usize {
-        self.store.len() + self.order.deferred.len()
+        self.store.len()
     }
 
     /// Returns true if no cell was added yet.
@@ -71,25 +71,17 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
             }
         }
         check_bounds(&vector, &floor)?;
-        while let Some((key, cell)) = self.order.deferred.pop_front() {
-            self.insert(key, cell);
-        }
         if self.has_duplicate_key {
             return Err(DeltaFault::RepeatedKey);
         }
-        let mut store = self.store;
-        for (replica, mut dots) in self.dots {
-            dots.sort_unstable_by_key(|(seq, _)| *seq);
-            if dots.last().is_some_and(|(last, _)| !vector.knows(replica.dot(*last))) {
-                return Err(DeltaFault::ContextBeyondVector);
-            }
-            if dots.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-                return Err(DeltaFault::RepeatedDot);
-            }
-            store.restore_index(replica, DenseInsertOrder::reorder(dots));
+        if !vector.covers(&self.context) {
+            return Err(DeltaFault::ContextBeyondVector);
         }
-        store.restore_vector(&vector, &floor);
-        Ok(store)
+        if self.has_duplicate_dot {
+            return Err(DeltaFault::RepeatedDot);
+        }
+        self.store.restore_vector(&vector, &floor);
+        Ok(self.store)
     }
 }
 
@@ -98,47 +90,6 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> FromIterator<(K, Cell
         let mut loader = StoreLoader::default();
         cells.into_iter().for_each(|(key, cell)| loader.add_cell(key, cell));
         loader
-    }
-}
-
-/// Reorders sorted items so that inserting them fills the leaves of a B-tree. In sorted order, each full leaf is split, and its first half
-/// never grows again. So every other item is held back until its leaf has been split.
-struct DenseInsertOrder<T> {
-    deferred: VecDeque<T>,
-    defer_next: bool,
-}
-
-impl<T> Default for DenseInsertOrder<T> {
-    fn default() -> Self {
-        DenseInsertOrder { deferred: VecDeque::new(), defer_next: false }
-    }
-}
-
-impl<T> DenseInsertOrder<T> {
-    /// How many items are held back: more than a leaf of [`imbl::OrdMap`] holds.
-    const MAX_DEFERRED: usize = 24;
-
-    /// Takes the next item in sorted order, and returns the item to insert now, if any.
-    fn next(&mut self, item: T) -> Option<T> {
-        self.defer_next = !self.defer_next;
-        if self.defer_next {
-            return Some(item);
-        }
-        self.deferred.push_back(item);
-        if self.deferred.len() > Self::MAX_DEFERRED { self.deferred.pop_front() } else { None }
-    }
-
-    /// All items of a sorted list, in the order in which to insert them.
-    fn reorder(sorted: Vec<T>) -> impl Iterator<Item = T> {
-        let (mut order, mut sorted) = (DenseInsertOrder::default(), sorted.into_iter());
-        std::iter::from_fn(move || {
-            loop {
-                let Some(item) = sorted.next() else { return order.deferred.pop_front() };
-                if let Some(next) = order.next(item) {
-                    return Some(next);
-                }
-            }
-        })
     }
 }
 

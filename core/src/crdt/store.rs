@@ -113,7 +113,9 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 
     /// The keys that changed in a way that this vector does not cover, sorted. A cell that was dropped since is not among them.
     pub fn uncovered_keys(&self, peer: &VersionVector) -> Vec<K> {
-        self.index.uncovered_keys(&self.vector, peer)
+        self.index.uncovered_keys(&self.vector, peer).unwrap_or_else(|| {
+            self.iter().filter(|(_, cell)| !cell.is_covered_by(peer)).map(|(key, _)| key.clone()).collect()
+        })
     }
 
     /// Drops the empty cells that every member has acknowledged, and raises the GC floor by their contexts.
@@ -154,20 +156,11 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 }
 
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
-    /// Restores a cell from disk, without its dots. Returns false if the key already had a cell.
+    /// Restores a cell from disk. Returns false if the key already had a cell; the store must then be discarded.
     pub(super) fn restore_cell(&mut self, key: K, cell: Cell<V>) -> bool {
-        self.add_to_digest(&KeyHash::new(&key), &cell, |_| true);
-        if !cell.is_live() {
-            self.empty.insert((cell.last_modified(), key.clone()));
-        }
         let len_before = self.len();
-        self.cells.insert(key, cell);
+        self.replace_cell(key, None, cell);
         self.len() > len_before
-    }
-
-    /// Restores to the index the ops of one replica, each with the key that it changed.
-    pub(super) fn restore_index(&mut self, replica: ReplicaId, ops: impl Iterator<Item = (u64, K)>) {
-        self.index.load_replica(replica, ops);
     }
 
     /// Restores the version vector and the GC floor.
@@ -303,7 +296,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         }
         for dot in after.context() {
             if before.as_ref().and_then(|before| before.op_of(dot.replica)).is_none_or(|op| op.dot != dot) {
-                self.index.insert(dot, key.clone());
+                self.index.insert(dot, &key, self.cells.len());
             }
         }
         self.cells.insert(key, after);
@@ -329,7 +322,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         let mut empty: Vec<(Hlc, &K)> = Vec::new();
         for (key, cell) in self.iter() {
             assert!(cell.is_covered_by(&self.vector), "a context runs ahead of the vector");
-            postings.extend(cell.context().map(|dot| (dot, key)));
+            postings.extend(cell.context().filter(|dot| !self.index.is_evicted(*dot)).map(|dot| (dot, key)));
             if !cell.is_live() {
                 empty.push((cell.last_modified(), key));
             }
