@@ -173,6 +173,15 @@ impl<V: Clone> Cell<V> {
         merged
     }
 
+    /// The live values, so that their representation can be changed. Their contents must stay the same.
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+        let ops = match &mut self.ops {
+            OpList::One(op) => std::slice::from_mut(op),
+            OpList::Many(ops) => Arc::make_mut(ops),
+        };
+        ops.iter_mut().filter_map(|op| op.value.as_mut())
+    }
+
     /// This cell without the siblings that `gone` selects, or `None` if it selects none.
     pub(super) fn without_siblings(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
         self.siblings()

@@ -45,6 +45,11 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
         self.has_duplicate_key |= !self.store.restore_cell(key, cell);
     }
 
+    /// The key that equals this one, if it was added.
+    pub(crate) fn stored_key(&self, key: &K) -> Option<&K> {
+        self.store.stored_key(key)
+    }
+
     /// The number of cells added so far.
     pub fn len(&self) -> usize {
         self.store.len()

@@ -72,6 +72,11 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
         self.cells.get(key)
     }
 
+    /// The stored key that equals this one.
+    pub(super) fn stored_key(&self, key: &K) -> Option<&K> {
+        self.cells.get_entry(key).map(|(stored, _)| stored)
+    }
+
     /// All cells sorted by key, including empty ones.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &Cell<V>)> + '_ {
         self.cells.iter()

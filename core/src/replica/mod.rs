@@ -7,6 +7,7 @@ mod arbiter;
 mod audit;
 mod boot;
 mod catch_up;
+mod cell_loader;
 mod clock_repair;
 mod cutoff_retention;
 mod effect;

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::boot::BootError;
+use super::cell_loader::CellLoader;
 use super::parts::PurgedEntries;
 use super::{IdentityKeys, Row, Table};
 use crate::crdt::{
-    Cell, Digest, DigestBuilder, DottedStore, ExpiringMap, Incarnation, NodeId, ReplicaId, StoreLoader, VersionVector,
+    Cell, Digest, DigestBuilder, DottedStore, ExpiringMap, Incarnation, NodeId, ReplicaId, VersionVector,
 };
 use crate::crypto::{Crypto, Signature};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
@@ -23,7 +24,7 @@ use crate::wire::{WireFault, upgrade};
 /// Everything that was read from disk. Rows may come in any order.
 #[derive(Default)]
 pub struct RecoveredRows {
-    cells: StoreLoader<CellId, Value>,
+    cells: CellLoader,
     /// Rows of cells that only this node's identity can read.
     encrypted: Vec<(Vec<u8>, Vec<u8>)>,
     vector: VersionVector,

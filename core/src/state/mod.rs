@@ -86,6 +86,7 @@ mod user_index;
 mod user_lookup;
 mod validity;
 mod value;
+mod value_storage;
 mod view;
 mod wrapping;
 

@@ -1,22 +1,20 @@
 //! Values of cells. A value keeps the bytes that its author wrote, and is decoded when it is first read. So fields of newer builds
 //! are kept unchanged.
 
-use std::any::Any;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use super::CollectionValue;
+use super::value_storage::{ValueStorage, pack_into_blocks};
+use super::{CellId, CollectionValue};
 use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
-use crate::crdt::Fingerprint;
+use crate::crdt::{Cell, Fingerprint};
 use crate::fault::Invalid;
 
 /// One value of a cell.
 #[derive(Clone)]
 pub struct Value {
-    raw: Arc<[u8]>,
-    /// The decoded value, once it was read; `None` if this build cannot decode it.
-    read: OnceLock<Option<Arc<dyn Any + Send + Sync>>>,
+    storage: ValueStorage,
 }
 
 /// A decoded value, and the variant of it that [`Value::read_restricted`] derives.
@@ -42,7 +40,7 @@ impl Value {
     pub fn edit<T: CollectionValue>(value: &T, former: &Value) -> Result<Value, Invalid> {
         value.check()?;
         let known = former.read::<T>().map(codec::to_cbor).unwrap_or_default();
-        Value::bounded(T::NAME, codec::with_unknown_fields(codec::to_cbor(value), &former.raw, &known))
+        Value::bounded(T::NAME, codec::with_unknown_fields(codec::to_cbor(value), former.raw(), &known))
     }
 
     fn bounded(name: &'static str, raw: Vec<u8>) -> Result<Value, Invalid> {
@@ -57,12 +55,17 @@ impl Value {
 
     /// A value as its author wrote it.
     pub fn from_bytes(raw: &[u8]) -> Value {
-        Value { raw: raw.into(), read: OnceLock::new() }
+        Value { storage: ValueStorage::new(raw) }
+    }
+
+    /// Moves the values of these cells into shared blocks, which need less memory. Their contents do not change.
+    pub(crate) fn pack_cells(cells: &mut [(CellId, Cell<Value>)]) {
+        pack_into_blocks(cells.iter_mut().flat_map(|(_, cell)| cell.values_mut()).map(|value| &mut value.storage));
     }
 
     /// The author's bytes.
     pub fn raw(&self) -> &[u8] {
-        &self.raw
+        self.storage.bytes()
     }
 
     /// The decoded value; `None` if this build cannot read it, or if it is beyond its bounds.
@@ -78,9 +81,9 @@ impl Value {
     }
 
     fn decoded<T: CollectionValue>(&self) -> Option<&Decoded<T>> {
-        let read = self.read.get_or_init(|| {
-            let value: T = codec::from_cbor(&self.raw).ok()?;
-            value.check().is_ok().then(|| Arc::new(Decoded { value, restricted: OnceLock::new() }) as _)
+        let read = self.storage.cache().get_or_init(|| {
+            let value: T = codec::from_cbor(self.raw()).ok()?;
+            value.check().is_ok().then(|| Box::new(Decoded { value, restricted: OnceLock::new() }) as _)
         });
         read.as_ref()?.downcast_ref()
     }
@@ -89,13 +92,13 @@ impl Value {
 /// Prints only the length: a value may be a secret.
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Value({} bytes)", self.raw.len())
+        write!(f, "Value({} bytes)", self.raw().len())
     }
 }
 
 impl PartialEq for Value {
     fn eq(&self, other: &Value) -> bool {
-        self.raw == other.raw
+        self.raw() == other.raw()
     }
 }
 
@@ -103,7 +106,7 @@ impl Eq for Value {}
 
 impl Fingerprint for Value {
     fn fingerprint(&self, sink: &mut dyn FnMut(&[u8])) {
-        sink(&(self.raw.len() as u64).to_le_bytes());
-        sink(&self.raw);
+        sink(&(self.raw().len() as u64).to_le_bytes());
+        sink(self.raw());
     }
 }
