@@ -5,6 +5,8 @@ use crate::state::{CellId, CollectionValue, Profile, Value};
 
 /// The number of cells whose values are packed together.
 const BATCH_CELLS: usize = 1024;
+/// The number of encrypted rows in one buffer.
+const BUFFER_ROWS: usize = 128;
 
 /// A [`StoreLoader`] that packs values into blocks, and stores each login name once.
 #[derive(Default)]
@@ -43,5 +45,42 @@ impl CellLoader {
             let id = self.store.stored_key(&profile).map_or(profile.id, |stored| stored.id.clone());
             self.store.add_cell(CellId { collection, id }, cell);
         }
+    }
+}
+
+/// Rows that cannot be decrypted until the node's identity is known. Every imported password is one.
+///
+/// The rows are copied into buffers, which the allocator can reuse for the decrypted cells. The original allocations
+/// belong to the thread that read the database, and would stay resident if they were freed after it has ended.
+#[derive(Default)]
+pub(super) struct EncryptedRows(Vec<RowBuffer>);
+
+#[derive(Default)]
+struct RowBuffer {
+    bytes: Vec<u8>,
+    /// The lengths of each row's key and value.
+    lengths: Vec<(usize, usize)>,
+}
+
+impl EncryptedRows {
+    pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
+        let mut buffer = self.0.pop_if(|last| last.lengths.len() < BUFFER_ROWS).unwrap_or_default();
+        buffer.bytes.extend_from_slice(key);
+        buffer.bytes.extend_from_slice(value);
+        buffer.lengths.push((key.len(), value.len()));
+        self.0.push(buffer);
+    }
+
+    /// Passes each key and value to `visit` until it fails, and frees each buffer after its last row.
+    pub(super) fn try_for_each<E>(self, mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), E>) -> Result<(), E> {
+        for RowBuffer { bytes, lengths } in self.0 {
+            let mut start = 0;
+            for (key_len, value_len) in lengths {
+                let (key, rest) = bytes[start..].split_at(key_len);
+                visit(key, &rest[..value_len])?;
+                start += key_len + value_len;
+            }
+        }
+        Ok(())
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::boot::BootError;
-use super::cell_loader::CellLoader;
+use super::cell_loader::{CellLoader, EncryptedRows};
 use super::parts::PurgedEntries;
 use super::{IdentityKeys, Row, Table};
 use crate::crdt::{
@@ -26,7 +26,7 @@ use crate::wire::{WireFault, upgrade};
 pub struct RecoveredRows {
     cells: CellLoader,
     /// Rows of cells that only this node's identity can read.
-    encrypted: Vec<(Vec<u8>, Vec<u8>)>,
+    encrypted: EncryptedRows,
     vector: VersionVector,
     marks: OrdMap<ReplicaId, Mark>,
     records: OrdMap<NodeId, Arc<NodeRecord>>,
@@ -178,7 +178,7 @@ impl RecoveredRows {
     pub fn add_row(&mut self, DecodedRow(content): DecodedRow) {
         match content {
             Ok(RowContent::Cell(id, cell)) => self.cells.add_cell(id, cell),
-            Ok(RowContent::Encrypted(key, value)) => self.encrypted.push((key, value)),
+            Ok(RowContent::Encrypted(key, value)) => self.encrypted.push(&key, &value),
             Ok(RowContent::Mark(replica, seq, signed)) => {
                 self.vector.raise(replica, seq);
                 if let Some((seq, signature)) = signed {
@@ -221,10 +221,9 @@ impl RecoveredRows {
     /// Builds the state, and checks it against its own digest. `kinds` are the kinds of expiring entries that this build
     /// knows.
     pub(super) fn load(mut self, kinds: u64, verifier: &StoreVerifier) -> Result<LoadedState, BootError> {
-        for (key, value) in std::mem::take(&mut self.encrypted) {
-            let (id, cell) = verifier.read_cell(&key, &value)?;
-            self.cells.add_cell(id, cell);
-        }
+        self.encrypted.try_for_each(|key, value| {
+            verifier.read_cell(key, value).map(|(id, cell)| self.cells.add_cell(id, cell))
+        })?;
         if let Some(problem) = self.problem {
             return Err(problem);
         }
