@@ -10,6 +10,7 @@ use subtle::ConstantTimeEq;
 
 use super::text::check_text;
 use super::{ClientSecret, Collection, CollectionValue, Credential, View, status};
+use crate::codec;
 use crate::crdt::VersionVector;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
@@ -100,6 +101,14 @@ impl View {
     /// The users whose passwords still have foreign hashes. This reads every imported user.
     pub fn foreign_passwords(&self) -> impl Iterator<Item = (&str, &ImportedPassword)> {
         self.ids(ImportedPassword::COLLECTION, "").filter_map(|user| Some((&**user, self.foreign_password(user)?)))
+    }
+
+    /// The foreign hashes that are stored for a user, even those that no longer apply. Unlike
+    /// [`View::foreign_password`], this caches no decoded values, so it suits a scan of all users.
+    pub(crate) fn peek_foreign_hashes(&self, user: &str) -> impl Iterator<Item = String> {
+        let siblings = self.cell(ImportedPassword::COLLECTION, user).into_iter().flat_map(|cell| cell.siblings());
+        let stored = siblings.filter_map(|sibling| codec::from_cbor::<ImportedPassword>(sibling.value.raw()).ok());
+        stored.filter(|imported| !imported.is_upgraded).map(|imported| imported.hash)
     }
 
     fn imported_password(&self, user: &str, credential: &Credential) -> Option<&ImportedPassword> {

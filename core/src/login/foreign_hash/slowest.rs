@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Digest, ForeignHash, parse};
 use crate::login::password::DUMMY_HASH;
-use crate::state::{HashCursor, View};
+use crate::state::{CollectionValue, HashCursor, ImportedPassword, View};
 
 /// The most expensive hash of each algorithm. Only a measurement can compare different algorithms.
 #[derive(Clone, Debug, Default)]
@@ -19,7 +19,15 @@ impl SlowestHashes {
     /// Reads all imported passwords.
     pub fn from_view(view: &View) -> SlowestHashes {
         let mut slowest = SlowestHashes { seen: HashCursor::at_end(view), by_algorithm: BTreeMap::new() };
-        view.foreign_passwords().for_each(|(_, imported)| slowest.add(&imported.hash));
+        for user in view.ids(ImportedPassword::COLLECTION, "") {
+            // Finding the hash in force keeps three decoded values in memory, so skip users who cannot matter.
+            let may_be_slower = |text: String| parse(&text).ok().is_none_or(|hash| slowest.is_exceeded_by(&hash));
+            if view.peek_foreign_hashes(user).any(may_be_slower)
+                && let Some(imported) = view.foreign_password(user)
+            {
+                slowest.add(&imported.hash);
+            }
+        }
         slowest
     }
 
@@ -38,16 +46,16 @@ impl SlowestHashes {
         self.by_algorithm.values()
     }
 
+    fn is_exceeded_by(&self, ForeignHash { scheme, .. }: &ForeignHash) -> bool {
+        let known = self.by_algorithm.get(&(scheme.name(), scheme.digest()));
+        known.is_none_or(|known| known.scheme.relative_cost() < scheme.relative_cost())
+    }
+
     fn add(&mut self, text: &str) {
         let own = self.by_algorithm.is_empty().then_some(DUMMY_HASH);
         for hash in own.into_iter().chain([text]).filter_map(|text| parse(text).ok()) {
-            let key = (hash.scheme.name(), hash.scheme.digest());
-            if self
-                .by_algorithm
-                .get(&key)
-                .is_none_or(|known| known.scheme.relative_cost() < hash.scheme.relative_cost())
-            {
-                self.by_algorithm.insert(key, hash);
+            if self.is_exceeded_by(&hash) {
+                self.by_algorithm.insert((hash.scheme.name(), hash.scheme.digest()), hash);
             }
         }
     }
