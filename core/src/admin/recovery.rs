@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use super::import_users;
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::request::{Change, Context, Decision, DecisionResult, Outcome, Question, Refusal};
-use crate::state::{Profile, RecoveryMark, View, WriteKind};
+use crate::state::{RecoveryMark, View, WriteKind};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
 /// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
@@ -27,7 +27,7 @@ impl RecoveryReview {
     /// The administrators and providers of this state.
     pub fn from_view(state: &View) -> RecoveryReview {
         let is_active = |name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
-        let administrators = state.all::<Profile>("").map(|(name, _)| name).filter(|name| is_active(name));
+        let administrators = state.members_after(state.admin_group(), "").filter(|name| is_active(name));
         let providers = state.upstreams().chain(state.directory());
         RecoveryReview {
             administrators: administrators.map(|name| name.to_string()).collect(),

@@ -6,7 +6,7 @@ use crate::request::{
     self, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Refusal, Revocation,
 };
 use crate::state::text::check_name;
-use crate::state::{DataKey, EntryId, Profile, View, WriteKind};
+use crate::state::{DataKey, EntryId, View, WriteKind};
 use crate::time::Wall;
 
 /// Ends one session.
@@ -129,11 +129,9 @@ impl Decision for RevokeEverything {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Vec<String>> {
-        let names = on.state.all::<Profile>("").map(|(name, _)| name);
         // A withheld role can take effect later, with the same credentials.
         let group = on.state.admin_group();
-        let administrators =
-            names.filter(|name| on.state.is_member(name, group)).map(|name| name.to_string()).collect();
+        let administrators = on.state.members_after(group, "").map(str::to_owned).collect();
         let mut changes = vec![Change::ReplaceWrappingKeys];
         changes.extend(Change::revoke(Revocation::Everything, on.state));
         Ok((administrators, changes))

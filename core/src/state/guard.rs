@@ -185,9 +185,8 @@ pub(super) fn guard_ownership(state: &View, id: &str, value: Option<&Value>) -> 
         Some((ObjectKind::Settings, section, _)) if section == AUDIT_RETENTION.section.name() => SHORTER_RETENTION,
         Some((ObjectKind::Settings, section, _)) => state.section_permissions(section),
         Some((ObjectKind::Group, group, _)) => {
-            let groups = [group];
-            let mut members = state.memberships_in(&groups).filter_map(Membership::parse);
-            administrators_if(state.confers_role(group) || members.any(|(user, _)| affects_role(state, user, group)))
+            let mut members = state.role_holders_in(group);
+            administrators_if(state.confers_role(group) || members.any(|user| affects_role(state, user, group)))
         }
         Some((ObjectKind::User, user, _)) => {
             let guarded = |record| guarded_part(state, user, record);

@@ -226,11 +226,11 @@ impl View {
             .filter(move |group| self.is_member(user, group))
     }
 
-    /// The ids of all memberships in these groups, whether the groups exist or not. This reads the memberships of everybody.
+    /// The ids of all memberships in these groups, whether the groups exist or not. They are sorted.
     pub fn memberships_in<'a>(&'a self, groups: &'a [&str]) -> impl Iterator<Item = &'a str> {
-        let all = self.ids(Membership::COLLECTION, "").take_while(|_| !groups.is_empty()).map(|id| &**id);
-        let wanted = std::collections::BTreeSet::from_iter(groups.iter().copied());
-        all.filter(move |id| Membership::parse(id).is_some_and(|(_, group)| wanted.contains(group)))
+        let index = self.aliases.member_index();
+        let ids = std::collections::BTreeSet::from_iter(groups.iter().flat_map(|group| index.ids_after(group, "")));
+        ids.into_iter().filter(move |id| self.value(Membership::COLLECTION, id).is_some())
     }
 
     /// Whether a user belongs to a group that exists.

@@ -159,7 +159,7 @@ impl View {
         !group.is_empty() && (self.config.helper_group == group || own().is_some_and(named_it))
     }
 
-    /// Whether a member of this group could act in its role. This reads all memberships.
+    /// Whether a member of this group could act in its role.
     pub(crate) fn has_acting_member(&self, group: &str) -> bool {
         self.memberships_in(&[group]).filter_map(Membership::parse).any(|(user, _)| {
             self.is_member(user, group)
@@ -168,7 +168,7 @@ impl View {
         })
     }
 
-    /// Whether the chosen administrator group exists, but has no member who can act. This reads all memberships.
+    /// Whether the chosen administrator group exists, but has no member who can act.
     pub fn is_chosen_admin_group_vacant(&self) -> bool {
         let group = self.admin_group();
         self.role_revision(0).is_some() && self.get::<Group>(group).is_some() && !self.has_acting_member(group)

@@ -86,8 +86,7 @@ impl View {
     /// Login names of the users of a group in a part of the list, in order.
     pub fn members_of<'a>(&'a self, group: &str, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let group = group.to_owned();
-        let members = self.memberships(part).filter(move |(_, of)| *of == group);
-        members.filter(|(user, group)| self.is_member(user, group)).map(|(user, _)| user)
+        self.aliases.member_index().users_in(&group, part).filter(move |user| self.is_member(user, &group))
     }
 
     /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.

@@ -12,6 +12,7 @@ use imbl::OrdMap;
 use minicbor::Decoder;
 
 use super::former_subject::SubjectIndex;
+use super::member_index::MemberIndex;
 use super::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
 use super::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
 use crate::crdt::{Cell, DottedStore};
@@ -22,7 +23,7 @@ use crate::mutants::mutate;
 ///
 /// A user may be listed under a name that they no longer have, so callers must check the user's cells.
 #[derive(Clone, Default)]
-pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex);
+pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, MemberIndex);
 
 /// The CBOR keys of two fields of [`Profile`].
 const EMAIL_KEY: u32 = 8;
@@ -42,16 +43,18 @@ impl UserNameIndex {
         }
         listed.sort_unstable();
         listed.dedup();
-        let mut aliases = UserNameIndex(OrdMap::new(), SubjectIndex::from_cells(cells));
+        let mut aliases =
+            UserNameIndex(OrdMap::new(), SubjectIndex::from_cells(cells), MemberIndex::from_cells(cells));
         for users in listed.chunk_by(|one, next| one.0 == next.0) {
             aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
         }
         aliases
     }
 
-    /// Updates the index after a user's profile changed.
+    /// Updates the index after a cell changed.
     pub fn update_user(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
         self.1.update_for_cell(cells, changed);
+        self.2.update_for_cell(cells, changed);
         if changed.collection != Profile::COLLECTION {
             return;
         }
@@ -62,6 +65,11 @@ impl UserNameIndex {
     /// The index of users by subject identifier.
     pub(super) fn subject_index(&self) -> &SubjectIndex {
         &self.1
+    }
+
+    /// The index of users by group.
+    pub(super) fn member_index(&self) -> &MemberIndex {
+        &self.2
     }
 
     fn insert(&mut self, cells: &DottedStore<CellId, Value>, at: NameBucket, user: &Arc<str>) {

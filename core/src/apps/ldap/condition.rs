@@ -48,8 +48,8 @@ pub(super) enum FilterCondition {
 pub(super) enum IndexLookup {
     /// The keys that the index has for a term.
     Indexed(IndexTerm),
-    /// The keys that the index has for a term that many entries share.
-    Shared(IndexTerm),
+    /// The members of the group with this key.
+    MembersOf(Arc<str>),
     /// The groups of the user with this key.
     GroupsOf(Arc<str>),
 }
@@ -185,7 +185,7 @@ impl FilterCondition {
         match (self, kind) {
             (FilterCondition::And(conditions), _) => {
                 let cost =
-                    |lookup: &IndexLookup| if matches!(lookup, IndexLookup::Shared(_)) { GROUP_COST } else { 1 };
+                    |lookup: &IndexLookup| if matches!(lookup, IndexLookup::MembersOf(_)) { GROUP_COST } else { 1 };
                 let plans = conditions.iter().filter_map(|condition| condition.plan_lookups(kind));
                 plans.min_by_key(|plan| plan.iter().map(cost).sum::<usize>())
             }
@@ -213,7 +213,7 @@ impl FilterCondition {
                 LdapEntryKind::User,
             ) => indexed(&[IndexedField::UserUuid], uuid),
             (FilterCondition::MemberOf(group), LdapEntryKind::User) => {
-                Some(vec![IndexLookup::Shared(IndexTerm::new(IndexedField::Members, group))])
+                Some(vec![IndexLookup::MembersOf(group.clone())])
             }
             (
                 FilterCondition::Equal(Attribute::Cn, name) | FilterCondition::At(TreePosition::Group(name)),

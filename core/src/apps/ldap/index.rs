@@ -12,9 +12,7 @@ use imbl::OrdSet;
 use crate::codec;
 use crate::crdt::{Cell, VersionVector};
 use crate::state::name::normalize_name;
-use crate::state::{
-    Alias, CellId, CollectionValue, FormerSubjects, Group, Membership, Namespace, Profile, Sub, Value, View,
-};
+use crate::state::{Alias, CellId, CollectionValue, FormerSubjects, Group, Namespace, Profile, Sub, Value, View};
 
 /// Outdated postings are never removed, so the index is rebuilt when it has doubled and grown by this many.
 const MIN_GROWTH: usize = 1024;
@@ -26,8 +24,6 @@ pub(super) enum IndexedField {
     FullName,
     Mail,
     UserUuid,
-    /// Leads from the key of a group to its members.
-    Members,
     GroupName,
     GroupUuid,
 }
@@ -114,11 +110,6 @@ impl LdapIndex {
                             .iter()
                             .chain(by_app.values())
                             .for_each(|sub| post(IndexedField::UserUuid, &normalize_name(sub), id));
-                    }
-                }
-                Membership::COLLECTION => {
-                    if let Some((user, group)) = Membership::parse(id) {
-                        post(IndexedField::Members, group, &user.into());
                     }
                 }
                 Group::COLLECTION => {

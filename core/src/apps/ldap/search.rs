@@ -8,7 +8,6 @@ use super::condition::{FilterCondition, IndexLookup};
 use super::dn::TreePosition;
 use super::entry::{Entry, GroupEntry, LdapEntryKind, SearchEntry};
 use super::filter::Filter;
-use super::index::{IndexTerm, IndexedField};
 use super::schema::AttributeSelection;
 use super::tree::Tree;
 use super::{LdapResult, ResultCode};
@@ -219,9 +218,7 @@ impl<'a> Search<'a> {
             Entry::Group(group) if lacks_members => {
                 let keys: KeyIter<'a> = match tree.only_user() {
                     Some(user) => Box::new(std::iter::once(user.clone())),
-                    None => Box::new(
-                        tree.index.keys_after(IndexTerm::new(IndexedField::Members, &group.key), &Arc::default()),
-                    ),
+                    None => Box::new(tree.view.possible_members(&group.key, "").map(Arc::from)),
                 };
                 self.reading = Some((group, keys, Vec::new()));
                 return SearchStep::Continue;
@@ -263,7 +260,8 @@ fn candidate_keys<'a>(
     };
     let list = |lookup: IndexLookup| -> KeyIter<'a> {
         match lookup {
-            IndexLookup::Indexed(term) | IndexLookup::Shared(term) => Box::new(index.keys_after(term, after)),
+            IndexLookup::Indexed(term) => Box::new(index.keys_after(term, after)),
+            IndexLookup::MembersOf(group) => Box::new(view.possible_members(&group, after).map(Arc::from)),
             IndexLookup::GroupsOf(user) => user_group_keys(view, &user, after),
         }
     };

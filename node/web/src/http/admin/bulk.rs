@@ -75,6 +75,7 @@ async fn select_users(
         return Err(not_found("group", group));
     }
     let mut names: Vec<Arc<str>> = match query.user.as_str() {
+        "" if !group.is_empty() => view.members_after(group, &query.after).take(MAX_PAGE).map(Arc::from).collect(),
         "" => view.ids(Profile::COLLECTION, &query.after).take(MAX_PAGE).cloned().collect(),
         typed => vec![view.find_user(typed).ok_or_else(|| not_found("user", typed))?],
     };

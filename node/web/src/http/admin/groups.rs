@@ -8,7 +8,7 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_core::admin::{AddGroup, DeleteGroup, EditGroup, EditTarget, SetRoleGroups};
-use symbolon_core::state::{Client, CollectionValue as _, Group, Namespace, Profile, View};
+use symbolon_core::state::{Client, Group, Namespace, View};
 
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
@@ -98,11 +98,6 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     page.respond("groups", groups.map(|(name, group)| render(&view, name, group)))
 }
 
-/// The usernames of a group's members that sort after `after`.
-fn members<'a>(view: &'a View, group: &'a str, after: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    view.ids(Profile::COLLECTION, after).map(|name| &**name).filter(move |name| view.is_member(name, group))
-}
-
 async fn list_members(
     State(app): State<Arc<App>>,
     _: Admin,
@@ -111,7 +106,7 @@ async fn list_members(
 ) -> Result<Response, ApiError> {
     let (name, view) = (group_key(&app, &name), app.handle.view());
     view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    let members = members(&view, &name, &page.query.after);
+    let members = view.members_after(&name, &page.query.after);
     Ok(page.respond("members", members.filter_map(|user| users::render(&view, user))))
 }
 
@@ -135,7 +130,7 @@ async fn edit(
     }
     let mut current = to_fields(render(&app.handle.view(), &name, &Group::default()));
     if fields.contains_key("members") {
-        current.insert("members".into(), members(&app.handle.view(), &name, "").collect());
+        current.insert("members".into(), app.handle.view().members_after(&name, "").collect());
     }
     READ_ONLY.strip_from(&mut fields, Some(&current))?;
     let question = EditGroup { name: name.clone(), fields: fields.into() };

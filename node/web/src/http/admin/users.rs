@@ -432,9 +432,9 @@ where
         );
         return Ok((receipt, Some(warning)));
     }
-    // The search reads all users, so it runs only if the changed user has stopped being an administrator.
     let is_demoted = was_admin && !administers(&view, user);
-    let warning = (is_demoted && !view.all::<Profile>("").any(|(name, _)| administers(&view, name))).then(|| {
+    let mut administrators = view.members_after(view.admin_group(), "");
+    let warning = (is_demoted && !administrators.any(|name| administers(&view, name))).then(|| {
         format!(
             "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
              symbolon user add NAME --group {}",

@@ -107,8 +107,7 @@ fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str)
     let group = view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let (frame, after) = (console.frame(MenuItem::Groups, query), query_param(query, "after").unwrap_or_default());
     let base = frame.at(&group_path(name));
-    let mut users: Vec<&str> =
-        console.app.user_index.members(&console.app, view, name, &after).take(PAGE_SIZE + 1).collect();
+    let mut users: Vec<&str> = view.members_after(name, &after).take(PAGE_SIZE + 1).collect();
     let has_more = users.len() > PAGE_SIZE;
     users.truncate(PAGE_SIZE);
     let next = users.last().filter(|_| has_more).map(|last| format!("{base}?after={}", url_encode(last)));

@@ -56,7 +56,6 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 
 fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
     let after = query_param(query, "after").unwrap_or_default();
-    let sizes = console.app.user_index.group_sizes(&console.app, view);
     let mut groups: Vec<GroupRow<'_>> = view
         .all::<Group>(&after)
         .take(PAGE_SIZE + 1)
@@ -64,7 +63,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<
             name,
             description: group.description.as_deref().unwrap_or_default(),
             is_of_administrators: &**name == view.admin_group(),
-            members: sizes.get(&**name).copied().unwrap_or_default(),
+            members: view.membership_count(name),
         })
         .collect();
     let has_more = groups.len() > PAGE_SIZE;

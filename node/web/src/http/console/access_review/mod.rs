@@ -139,16 +139,9 @@ fn user_row<'a>(
 }
 
 /// The members of any of these groups, in order, from `after` (exclusive) on.
-fn group_members<'a>(
-    console: &Console,
-    view: &'a View,
-    groups: Vec<&'a str>,
-    after: &str,
-) -> impl Iterator<Item = &'a str> + use<'a> {
+fn group_members<'a>(view: &'a View, groups: Vec<&'a str>, after: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let groups = groups.into_iter().filter(|group| !group.is_empty());
-    let mut lists = Vec::from_iter(
-        groups.map(|group| console.app.user_index.members(&console.app, view, group, after).peekable()),
-    );
+    let mut lists = Vec::from_iter(groups.map(|group| view.members_after(group, after).peekable()));
     std::iter::from_fn(move || {
         let next = lists.iter_mut().filter_map(|list| list.peek().copied()).min()?;
         lists.iter_mut().for_each(|list| _ = list.next_if_eq(&next));
@@ -196,9 +189,7 @@ async fn show_app(
     // A user must satisfy every rule, so the groups of any one of them contain all candidates.
     let candidates: Box<dyn Iterator<Item = &str>> =
         match view.app_rules(&id).into_iter().find_map(|rule| rule?.groups.as_ref()) {
-            Some(groups) => {
-                Box::new(group_members(&console, view, groups.iter().map(String::as_str).collect(), &after))
-            }
+            Some(groups) => Box::new(group_members(view, groups.iter().map(String::as_str).collect(), &after)),
             None => Box::new(view.ids(Profile::COLLECTION, &after).map(|user| &**user)),
         };
     let lead = SafeHtml::join([describe_rule(view, texts, &id), text.app_lead()], " ");
@@ -237,7 +228,7 @@ fn token_row<'a>(text: &'a Texts, view: &View, id: &str, token: &'a ApiToken) ->
 async fn show_roles(console: Console, RawQuery(query): RawQuery) -> Response {
     let (view, text, after) = (console.view(), &*console.app.text, parse_cursor(query));
     let mut page = ReviewPage::new(&console, "/ui/access/roles", text.access_review.roles_lead());
-    let users = group_members(&console, &view, vec![view.admin_group(), view.helper_group()], &after);
+    let users = group_members(&view, vec![view.admin_group(), view.helper_group()], &after);
     let rows = page.paginate(&after, users, |user| {
         let lines = Vec::from_iter(view.roles_of(user).into_iter().map(|(role, group, status)| {
             let parts = [role_texts(text, role).0, text.access_review.member_of(view.group_name(group))];

@@ -158,7 +158,7 @@ impl UserAction {
 }
 
 pub(super) fn last_administrator_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
-    let members = console.app.user_index.members(&console.app, view, view.admin_group(), "");
+    let members = view.members_after(view.admin_group(), "");
     view.is_last_administrator(user, members).then(|| console.app.text.person_questions.last_administrator())
 }
 

@@ -85,7 +85,7 @@ impl UserListFilter {
     /// Up to `limit` matches after a username.
     pub(super) fn scan(&self, console: &Console, view: &View, after: &str, limit: usize) -> Matches {
         let (app, now, mut users, mut last) = (&console.app, console.app.now(), Vec::new(), after);
-        let parts = app.user_index.candidate_ranges(app, view, &self.typed, &self.group, after);
+        let parts = app.user_index.candidate_ranges(app, view, &self.typed, after);
         let parts = parts.iter().filter(|_| self.problem.is_none());
         for (examined, user) in parts.flat_map(|part| self.candidates(view, part)).enumerate() {
             if examined == MAX_EXAMINED || users.len() == limit {
@@ -116,7 +116,7 @@ impl UserListFilter {
     pub(super) async fn signed_in_matches(&self, console: &Console, view: &View, limit: usize) -> Option<Matches> {
         let (app, now) = (&console.app, console.app.now());
         // Users who were added to the index after it was built are at its end, so all ranges are needed.
-        let parts = app.user_index.candidate_ranges(app, view, &self.typed, &self.group, "");
+        let parts = app.user_index.candidate_ranges(app, view, &self.typed, "");
         app.uses.wait_for_build(app).await;
         let is_wanted = |user: &str| {
             is_in_ranges(&parts, user)

@@ -31,7 +31,7 @@ pub(in crate::http::console) fn match_user(console: &Console, view: &View, typed
     if wanted.is_empty() {
         return UserMatch::NotFound;
     }
-    let parts = console.app.user_index.candidate_ranges(&console.app, view, typed, "", "");
+    let parts = console.app.user_index.candidate_ranges(&console.app, view, typed, "");
     let candidates = || parts.iter().flat_map(|part| view.users_matching(typed, part));
     let is_exact = |user: &&str| {
         let profile = view.user(user).map(|user| user.profile);
