@@ -180,6 +180,11 @@ impl View {
         names.into_iter().flat_map(|name| namespace.alias_cell_ids(key, name)).collect()
     }
 
+    /// The normalized aliases that are stored under a key, including those of its former owners.
+    pub(crate) fn stored_aliases(&self, namespace: Namespace, key: &str) -> Vec<&str> {
+        self.ids_under(Alias::COLLECTION, namespace, key)
+    }
+
     /// The keys and aliases of the renamed users in a part of the list.
     pub(super) fn user_aliases<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, first) = (part.clone(), part.after.clone());

@@ -56,6 +56,7 @@ mod offboarding;
 mod ownership;
 mod peek;
 mod policy;
+pub(crate) mod prefix_index;
 mod proxy_target;
 mod read;
 mod recent_audit;

@@ -26,6 +26,10 @@ pub(in crate::http) trait Index: Sized + Send + 'static {
 
     fn build(view: &View, now: Wall) -> Self;
     fn catch_up(&mut self, view: &View, now: Wall);
+    /// Whether the index should be rebuilt at the next opportunity.
+    fn needs_rebuild(&self) -> bool {
+        Self::NEEDS_REBUILDS
+    }
     /// The field of `App` that caches this index.
     fn cache(app: &App) -> &CachedIndex<Self>;
 }
@@ -82,7 +86,7 @@ async fn maintain_index<T: Index>(app: Weak<App>) {
     let mut due = build::<T>(&app).await;
     loop {
         tokio::time::sleep(UPDATE_INTERVAL).await;
-        let now = {
+        let is_due = {
             let Some(app) = app.upgrade() else { return };
             let (cache, now) = (T::cache(&app), app.clock.now());
             let is_idle = now.tick.0 > cache.last_used.load(Ordering::Relaxed) + IDLE_TIMEOUT_MS;
@@ -93,9 +97,9 @@ async fn maintain_index<T: Index>(app: Weak<App>) {
                 return;
             };
             index.catch_up(&app.handle.view(), now.wall);
-            now.tick.0
+            index.needs_rebuild() && now.tick.0 >= due
         };
-        if T::NEEDS_REBUILDS && now >= due {
+        if is_due {
             due = build::<T>(&app).await;
         }
     }

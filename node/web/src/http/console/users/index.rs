@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::state::{UserIndex, UserRange, View};
+use symbolon_core::state::{CollectionValue, Group, UserIndex, UserRange, View};
 use symbolon_core::time::Wall;
 
 use crate::http::App;
@@ -22,12 +22,22 @@ impl Index for UserIndex {
         self.update(view);
     }
 
+    fn needs_rebuild(&self) -> bool {
+        UserIndex::needs_rebuild(self)
+    }
+
     fn cache(app: &App) -> &CachedIndex<UserIndex> {
         &app.user_index.0
     }
 }
 
 impl UserSearchIndex {
+    /// The keys of the groups that may match a search text, in order. Some may have been deleted.
+    pub(super) fn candidate_groups(&self, app: &Arc<App>, view: &View, typed: &str) -> Vec<Arc<str>> {
+        let groups = self.0.with_index(app, view, |index| index.candidate_groups(typed));
+        groups.unwrap_or_else(|| view.ids(Group::COLLECTION, "").cloned().collect())
+    }
+
     /// The ranges of the list of users, after a login name, that may contain matches for a search text.
     pub(in crate::http) fn candidate_ranges(
         &self,

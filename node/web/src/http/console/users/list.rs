@@ -8,7 +8,7 @@ use symbolon_api::bulk::SORT_ORDERS;
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::name::normalize_name;
-use symbolon_core::state::{CollectionValue, Group, View};
+use symbolon_core::state::{Group, View};
 
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};
@@ -38,7 +38,7 @@ struct ListPage<'a> {
     is_looking: bool,
     groups: Vec<&'a str>,
     /// The groups whose names match the search, each with the link to its members.
-    called_groups: Vec<(&'a str, String)>,
+    called_groups: Vec<(String, String)>,
     /// The link to the next page of users.
     next: Option<String>,
     /// The link to the page that looks up a name in the directory, if no user here matches.
@@ -104,7 +104,7 @@ struct UserListRow<'a> {
 }
 
 /// The groups with a word that starts with the search text or an unknown group's name. Helpers may not list groups.
-fn matching_groups<'a>(console: &Console, view: &'a View, wanted: &UserListFilter) -> Vec<(&'a str, String)> {
+fn matching_groups(console: &Console, view: &View, wanted: &UserListFilter) -> Vec<(String, String)> {
     let typed = normalize_name(if wanted.group.is_empty() { &wanted.typed } else { &wanted.group });
     if typed.is_empty() || view.get::<Group>(&wanted.group).is_some() || !console.is_admin() {
         return Vec::new();
@@ -113,11 +113,12 @@ fn matching_groups<'a>(console: &Console, view: &'a View, wanted: &UserListFilte
         let name = normalize_name(group);
         name.starts_with(&typed) || name.split_whitespace().any(|word| word.starts_with(&typed))
     };
-    let groups =
-        view.ids(Group::COLLECTION, "").filter(|group| is_called(group) || is_called(view.group_name(group)));
-    groups
+    let candidates = console.app.user_index.candidate_groups(&console.app, view, &typed);
+    candidates
+        .iter()
+        .filter(|group| view.get::<Group>(group).is_some() && (is_called(group) || is_called(view.group_name(group))))
         .take(NAMED_GROUPS)
-        .map(|group| (view.group_name(group), format!("/ui/people?group={}", url_encode(group))))
+        .map(|group| (view.group_name(group).to_owned(), format!("/ui/people?group={}", url_encode(group))))
         .collect()
 }
 
