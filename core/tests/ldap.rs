@@ -21,6 +21,10 @@ fn equal<'a>(attribute: &'a str, value: &'a str) -> Filter<'a> {
     Filter::Equal(attribute.as_bytes(), value.as_bytes())
 }
 
+fn prefix<'a>(attribute: &'a str, first: &'a str) -> Filter<'a> {
+    Filter::Substrings { attribute: attribute.as_bytes(), first: first.as_bytes(), middle: Vec::new(), last: b"" }
+}
+
 /// The first component of each matching DN, and the number of steps.
 fn search(directory: &Directory, index: &LdapIndex, filter: Filter<'_>) -> Result<(Vec<String>, usize), ResultCode> {
     let Directory { world, service } = directory;
@@ -64,6 +68,15 @@ fn equality_searches_read_few_entries_and_agree_with_a_scan_after_updates() {
         (equal("cn", "jan  NOVÁK"), "uid=jan"),
         (equal("cn", "Mx jan"), ""),
         (equal("cn", "board"), "cn=board"),
+        (prefix("uid", "USER199"), "uid=user199"),
+        (prefix("uid", "ser"), ""),
+        (prefix("mail", "user63@"), "uid=user63"),
+        (prefix("cn", "jan nová"), "uid=jan"),
+        (prefix("cn", "mx j"), ""),
+        (prefix("cn", "boa"), "cn=board"),
+        (prefix("sn", "jan "), "uid=jan"),
+        (Filter::And(vec![staff(), prefix("uid", "ev")]), "uid=eva"),
+        (Filter::Or(vec![prefix("uid", "j"), prefix("mail", "z"), prefix("cn", "mx e")]), "uid=eva uid=jan uid=zoe"),
         (equal("entryUUID", &uuid), "uid=zoe"),
         (equal("uniqueIdentifier", &uuid), "uid=zoe"),
         (equal("uniqueIdentifier", "Legacy-42"), "uid=jan"),

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use super::dn::{Dn, TreePosition};
 use super::entry::{Entry, LdapEntryKind};
 use super::filter::Filter;
-use super::index::{IndexTerm, IndexedField};
+use super::index::{IndexTerm, IndexedField, PrefixField};
 use super::schema::Attribute;
 use super::tree::Tree;
+use crate::state::View;
 use crate::state::name::normalize_name;
 
 /// The rules that an extensible match may name. Groups are not nested, so Active Directory's transitive rule, the last
 /// one, is the same as equality.
 const EQUALITY_RULES: [&str; 6] =
     ["", "caseIgnoreMatch", "2.5.13.2", "distinguishedNameMatch", "2.5.13.1", "1.2.840.113556.1.4.1941"];
-/// The assumed size of a group, relative to the matches of a name.
-const GROUP_COST: usize = 10_000;
+/// The assumed number of entries that match a prefix.
+const PREFIX_COST: usize = 100;
 
 /// A filter whose values are normalized, and whose DNs are resolved in one tree.
 #[derive(Debug)]
@@ -48,10 +49,22 @@ pub(super) enum FilterCondition {
 pub(super) enum IndexLookup {
     /// The keys that the index has for a term.
     Indexed(IndexTerm),
+    /// The keys with a value that begins with this tagged prefix.
+    Prefix(String),
     /// The members of the group with this key.
     MembersOf(Arc<str>),
     /// The groups of the user with this key.
     GroupsOf(Arc<str>),
+}
+
+impl IndexLookup {
+    fn estimate_cost(&self, view: &View) -> usize {
+        match self {
+            IndexLookup::Indexed(_) | IndexLookup::GroupsOf(_) => 1,
+            IndexLookup::Prefix(_) => PREFIX_COST,
+            IndexLookup::MembersOf(group) => view.membership_count(group),
+        }
+    }
 }
 
 impl FilterCondition {
@@ -178,19 +191,18 @@ impl FilterCondition {
     }
 
     /// Lookups that together find all matching entries of one kind; `None` if all have to be read.
-    pub(super) fn plan_lookups(&self, kind: LdapEntryKind) -> Option<Vec<IndexLookup>> {
+    pub(super) fn plan_lookups(&self, kind: LdapEntryKind, view: &View) -> Option<Vec<IndexLookup>> {
         let indexed = |fields: &[IndexedField], value: &str| {
             Some(fields.iter().map(|field| IndexLookup::Indexed(IndexTerm::new(*field, value))).collect())
         };
         match (self, kind) {
             (FilterCondition::And(conditions), _) => {
-                let cost =
-                    |lookup: &IndexLookup| if matches!(lookup, IndexLookup::MembersOf(_)) { GROUP_COST } else { 1 };
-                let plans = conditions.iter().filter_map(|condition| condition.plan_lookups(kind));
-                plans.min_by_key(|plan| plan.iter().map(cost).sum::<usize>())
+                let plans = conditions.iter().filter_map(|condition| condition.plan_lookups(kind, view));
+                plans.min_by_key(|plan| plan.iter().map(|lookup| lookup.estimate_cost(view)).sum::<usize>())
             }
             (FilterCondition::Or(conditions), _) => {
-                let plans: Option<Vec<_>> = conditions.iter().map(|condition| condition.plan_lookups(kind)).collect();
+                let plans: Option<Vec<_>> =
+                    conditions.iter().map(|condition| condition.plan_lookups(kind, view)).collect();
                 Some(plans?.into_iter().flatten().collect())
             }
             (FilterCondition::Not(_) | FilterCondition::InDn(..), _) => None,
@@ -225,17 +237,31 @@ impl FilterCondition {
             (FilterCondition::HasMember(user), LdapEntryKind::Group) => {
                 Some(vec![IndexLookup::GroupsOf(user.clone())])
             }
-            (
-                FilterCondition::Equal(attribute, _)
-                | FilterCondition::Present(attribute)
-                | FilterCondition::Substrings { attribute, .. },
-                _,
-            ) => (!kind.may_have_attribute(*attribute)).then(Vec::new),
+            (FilterCondition::Equal(attribute, first) | FilterCondition::Substrings { attribute, first, .. }, _) => {
+                plan_prefix_lookups(kind, *attribute, first)
+            }
+            (FilterCondition::Present(attribute), _) => (!kind.may_have_attribute(*attribute)).then(Vec::new),
             (FilterCondition::False | FilterCondition::Undefined | FilterCondition::At(_), _)
             | (FilterCondition::MemberOf(_), LdapEntryKind::Group)
             | (FilterCondition::HasMember(_), LdapEntryKind::User) => Some(Vec::new()),
         }
     }
+}
+
+/// Lookups that find the entries in which a value of the attribute begins with `prefix`; `None` if all have to be read.
+fn plan_prefix_lookups(kind: LdapEntryKind, attribute: Attribute, prefix: &str) -> Option<Vec<IndexLookup>> {
+    let fields: &[PrefixField] = match attribute {
+        _ if !kind.may_have_attribute(attribute) => &[],
+        _ if prefix.is_empty() => return None,
+        Attribute::Uid => &[PrefixField::Name],
+        Attribute::Mail => &[PrefixField::Mail],
+        Attribute::GivenName => &[PrefixField::GivenName],
+        // In these lists, each field stands in for the previous one if that is missing.
+        Attribute::Cn | Attribute::DisplayName => &[PrefixField::FullName, PrefixField::Name],
+        Attribute::Sn => &[PrefixField::FamilyName, PrefixField::FullName, PrefixField::Name],
+        _ => return None,
+    };
+    Some(fields.iter().map(|field| IndexLookup::Prefix(field.tag_value(prefix))).collect())
 }
 
 fn has_class(classes: &[&str], wanted: &str) -> bool {

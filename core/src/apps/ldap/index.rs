@@ -1,4 +1,4 @@
-//! The index for equality searches. It may list a key that no longer matches, but never lacks one that does, so every
+//! The index for equality and prefix searches. It may list a key that no longer matches, but never lacks one that does, so every
 //! key that it returns is checked against the view.
 //!
 //! The index is not stored, and only a node that serves LDAP searches builds it.
@@ -9,9 +9,11 @@ use std::sync::Arc;
 
 use imbl::OrdSet;
 
+use super::entry::LdapEntryKind;
 use crate::codec;
 use crate::crdt::{Cell, VersionVector};
 use crate::state::name::normalize_name;
+use crate::state::prefix_index::{PrefixIndex, named_object};
 use crate::state::{Alias, CellId, CollectionValue, FormerSubjects, Group, Namespace, Profile, Sub, Value, View};
 
 /// Outdated postings are never removed, so the index is rebuilt when it has doubled and grown by this many.
@@ -40,6 +42,24 @@ impl IndexTerm {
     }
 }
 
+/// A field whose values can be found by their prefixes.
+#[derive(Clone, Copy)]
+pub(super) enum PrefixField {
+    /// The key and the aliases of a user or a group.
+    Name,
+    FullName,
+    GivenName,
+    FamilyName,
+    Mail,
+}
+
+impl PrefixField {
+    /// Puts the field's tag before a normalized value or prefix, so that all fields can share an index.
+    pub(super) fn tag_value(self, value: &str) -> String {
+        format!("{}{value}", self as u8)
+    }
+}
+
 /// An index from attribute values to the keys of users and groups, shared by all apps. Cloning is O(1).
 #[derive(Clone, Default)]
 pub struct LdapIndex {
@@ -48,6 +68,8 @@ pub struct LdapIndex {
     postings: OrdSet<(IndexTerm, Arc<str>)>,
     /// The number of postings after the last full build.
     built_len: usize,
+    user_prefixes: PrefixIndex,
+    group_prefixes: PrefixIndex,
 }
 
 impl LdapIndex {
@@ -60,9 +82,14 @@ impl LdapIndex {
     #[must_use]
     pub fn updated(&self, view: &View) -> LdapIndex {
         let seen = view.cells.vector().clone();
+        let has_grown = self.postings.len() > 2 * self.built_len + MIN_GROWTH
+            || self.user_prefixes.needs_rebuild()
+            || self.group_prefixes.needs_rebuild();
         // A view lacks earlier changes after the node has lost its database.
-        if self.built_len == 0 || !seen.covers(&self.seen) || self.postings.len() > 2 * self.built_len + MIN_GROWTH {
-            let mut index = LdapIndex { seen, ..LdapIndex::default() };
+        if self.built_len == 0 || !seen.covers(&self.seen) || has_grown {
+            let [user_prefixes, group_prefixes] = [Namespace::Users, Namespace::Groups]
+                .map(|namespace| view.build_prefix_index(namespace, |key| prefix_terms(view, namespace, key)));
+            let mut index = LdapIndex { seen, user_prefixes, group_prefixes, ..LdapIndex::default() };
             view.cells.iter().for_each(|(id, cell)| index.index_cell(view, id, cell));
             return LdapIndex { built_len: index.postings.len(), ..index };
         }
@@ -71,8 +98,18 @@ impl LdapIndex {
             if let Some(cell) = view.cells.get(&id) {
                 index.index_cell(view, &id, cell);
             }
+            if let Some((namespace, key)) = named_object(&id) {
+                let is_user = namespace == Namespace::Users;
+                let prefixes = if is_user { &mut index.user_prefixes } else { &mut index.group_prefixes };
+                prefixes.add_names(&key, &prefix_terms(view, namespace, &key));
+            }
         }
         index
+    }
+
+    /// The index of the values that [`PrefixField::tag_value`] returns.
+    pub(super) fn prefix_index(&self, kind: LdapEntryKind) -> &PrefixIndex {
+        if kind == LdapEntryKind::User { &self.user_prefixes } else { &self.group_prefixes }
     }
 
     /// The keys under a term that follow `after`, in order.
@@ -129,6 +166,26 @@ impl LdapIndex {
             }
         }
     }
+}
+
+/// The tagged values that the entry of a user or a group can have, at any app and with any concurrent profile.
+fn prefix_terms(view: &View, namespace: Namespace, key: &str) -> Vec<String> {
+    let mut terms = Vec::new();
+    let mut add = |field: PrefixField, values: &[&str]| {
+        terms.extend(values.iter().map(|value| field.tag_value(&normalize_name(value))));
+    };
+    let mut names = view.stored_aliases(namespace, key);
+    names.push(key);
+    add(PrefixField::Name, &names);
+    let cell = view.cells.get(&CellId::of::<Profile>(key)).filter(|_| namespace == Namespace::Users);
+    for sibling in cell.into_iter().flat_map(Cell::siblings) {
+        let profile: Profile = codec::from_cbor(sibling.value.raw()).unwrap_or_default();
+        add(PrefixField::FullName, profile.name.as_deref().as_slice());
+        add(PrefixField::GivenName, profile.given_name.as_deref().as_slice());
+        add(PrefixField::FamilyName, profile.family_name.as_deref().as_slice());
+        add(PrefixField::Mail, profile.email.as_deref().as_slice());
+    }
+    terms
 }
 
 /// Groups have no stored identifier, so this is a version 8 UUID (RFC 9562) of the key, which a rename does not change.

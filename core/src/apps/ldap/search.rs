@@ -254,18 +254,25 @@ fn candidate_keys<'a>(
     after: &Arc<str>,
 ) -> KeyIter<'a> {
     let (view, index) = (tree.view, tree.index);
-    let Some(lookups) = condition.plan_lookups(kind) else {
+    let Some(lookups) = condition.plan_lookups(kind, view) else {
         let collection = if kind == LdapEntryKind::User { Profile::COLLECTION } else { Group::COLLECTION };
         return Box::new(view.ids(collection, after).cloned());
     };
-    let list = |lookup: IndexLookup| -> KeyIter<'a> {
+    let (mut lists, mut prefixes) = (Vec::<KeyIter<'a>>::new(), Vec::new());
+    for lookup in lookups {
         match lookup {
-            IndexLookup::Indexed(term) => Box::new(index.keys_after(term, after)),
-            IndexLookup::MembersOf(group) => Box::new(view.possible_members(&group, after).map(Arc::from)),
-            IndexLookup::GroupsOf(user) => user_group_keys(view, &user, after),
+            IndexLookup::Indexed(term) => lists.push(Box::new(index.keys_after(term, after))),
+            IndexLookup::Prefix(prefix) => prefixes.push(prefix),
+            IndexLookup::MembersOf(group) => {
+                lists.push(Box::new(view.possible_members(&group, after).map(Arc::from)))
+            }
+            IndexLookup::GroupsOf(user) => lists.push(user_group_keys(view, &user, after)),
         }
-    };
-    let mut lists: Vec<Peekable<KeyIter<'a>>> = lookups.into_iter().map(|lookup| list(lookup).peekable()).collect();
+    }
+    if !prefixes.is_empty() {
+        lists.push(Box::new(index.prefix_index(kind).search(&prefixes).keys_after(after)));
+    }
+    let mut lists = Vec::from_iter(lists.into_iter().map(Iterator::peekable));
     Box::new(std::iter::from_fn(move || {
         let next = lists.iter_mut().filter_map(Peekable::peek).min()?.clone();
         lists.iter_mut().for_each(|list| drop(list.next_if_eq(&next)));
