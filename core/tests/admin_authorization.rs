@@ -190,6 +190,27 @@ fn ownership_record_that_controls_a_role_needs_the_grant() {
 }
 
 #[test]
+fn batched_group_deletion_needs_the_grant_and_spares_a_recreated_group() {
+    let f = &mut Fixture::new();
+    let limited = f.token("ci", TokenRole::Admin, &[]);
+    f.must(policies(json!({ "two_factor_groups": ["ops"] })));
+    let count_members = |f: &Fixture| f.read(|on| on.state.membership_count("ops"));
+    let batch = f.read(|on| PrepareGroupDeletion::new(on.state, "ops"));
+    assert_eq!(f.by(&limited, batch.clone()), LACKS_GRANT);
+    assert_eq!(count_members(f), 2);
+    f.must(batch.clone());
+    assert_eq!(count_members(f), 0);
+    f.must(FinishGroupDeletion(batch.clone()));
+
+    f.must(EditGroup { name: "ops".into(), fields: json!({}) });
+    f.must(add("kim", &["ops"]));
+    let gone = Err(Refusal::not_found("group", "ops"));
+    assert_eq!(f.0.ask(0, batch.clone()), gone);
+    assert_eq!(f.0.ask(0, FinishGroupDeletion(batch)), gone);
+    assert_eq!(count_members(f), 1);
+}
+
+#[test]
 fn two_factor_requirement_and_name_of_an_administrator_need_the_grant() {
     let f = &mut Fixture::new();
     let limited = f.token("ci", TokenRole::Admin, &[]);

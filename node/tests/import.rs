@@ -195,3 +195,27 @@ fn keycloak_repair_replaces_copied_claims_once() {
     run("client set wiki claim_mappings.team=null");
     assert_eq!(repair("--yes")["has_changes"], false);
 }
+
+#[test]
+fn large_group_is_listed_in_order_and_deleted_in_batches() {
+    let solo = SingleNode::start("");
+    let file = at(solo.dir.path(), "users.csv");
+    let mut names = Vec::from_iter((0..510).map(|number| format!("user{number}")));
+    std::fs::write(&file, format!("username,groups\n{},crew\n", names.join(",crew\n"))).expect("a writable file");
+    let run = |args: &[&str]| assert!(solo.run(args, "").status.success(), "{args:?}");
+    let members = || solo.run_json(&["group", "show", "crew"], "")["members"].take();
+    run(&["import", "csv", &file, "--yes"]);
+    run(&["group", "set", "crew", "protected=true"]);
+    solo.run_failing(&["group", "delete", "crew"]);
+    names.sort();
+    assert_eq!(members(), json!(names));
+
+    run(&["group", "set", "crew", "protected=false"]);
+    run(&["group", "delete", "crew"]);
+    for (user, action) in [("user0", "edit_group"), ("user99", "delete_group")] {
+        let entries = solo.run(&["--json", "audit", "--subject", user], "").stdout;
+        assert!(String::from_utf8_lossy(&entries).contains(action), "{user}");
+    }
+    run(&["group", "add", "crew"]);
+    assert_eq!(members(), json!([]));
+}

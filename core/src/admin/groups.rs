@@ -1,12 +1,17 @@
 //! Creates, edits and deletes groups and group memberships.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 
 use super::apply_patch;
 use crate::login::exposure;
 use crate::mutants::mutate;
-use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
-use crate::state::{Group, Membership, NameClaimant, Namespace, WriteKind};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::state::{CutoffSubject, Group, Membership, NameClaimant, Namespace, View, WriteKind};
+
+/// The most memberships that one step of a group's deletion removes. All other writes wait for the step.
+const DELETION_BATCH: usize = 500;
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -27,6 +32,22 @@ pub struct DeleteGroup {
     /// The group name.
     pub name: String,
 }
+
+/// Removes one batch of members from a large group, so that [`DeleteGroup`] is a short write. It is refused if that
+/// request would be.
+///
+/// The group is deleted last because memberships that outlived it would grant access again if a concurrent edit on an
+/// older build restored the group.
+#[derive(Clone, Debug)]
+pub struct PrepareGroupDeletion {
+    name: String,
+    /// The name's cutoffs when the deletion began. Each deletion writes one, so they identify the group.
+    cutoffs: Vec<u8>,
+}
+
+/// Like [`DeleteGroup`], but only for the group whose deletion was prepared, not for a later one with its name.
+#[derive(Debug)]
+pub struct FinishGroupDeletion(pub PrepareGroupDeletion);
 
 /// Adds a user to a group, or removes them from it.
 #[derive(Debug)]
@@ -95,26 +116,100 @@ impl Decision for DeleteGroup {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let refusal = match on.state.get::<Group>(&self.name) {
-            None => Refusal::not_found("group", self.name.as_str()),
-            Some(group) if group.protected == Some(true) => {
-                Refusal::Protected { what: "group", name: self.name.clone() }
+        check_deletable(on.state, &self.name)?;
+        let mut changes = vec![Change::remove::<Group>(&self.name)];
+        changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
+        changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
+        changes.extend(Change::revoke(Revocation::Group(&self.name), on.state));
+        Ok(((), changes))
+    }
+}
+
+fn check_deletable(state: &View, name: &str) -> Result<(), Refusal> {
+    match state.get::<Group>(name) {
+        None => Err(Refusal::not_found("group", name)),
+        Some(group) if group.protected == Some(true) => {
+            Err(Refusal::Protected { what: "group", name: name.to_owned() })
+        }
+        Some(_) if name == state.admin_group() && state.role_revision(0).is_some() => Err(Refusal::invalid(
+            "group",
+            "the administrator group cannot be deleted: first choose another one with `symbolon group roles`",
+        )),
+        Some(_) => Ok(()),
+    }
+}
+
+impl PrepareGroupDeletion {
+    /// The request for the group that has this name in this state.
+    pub fn new(state: &View, name: &str) -> PrepareGroupDeletion {
+        PrepareGroupDeletion {
+            name: name.to_owned(),
+            cutoffs: state.encoded_cutoffs(CutoffSubject::Group(name)).into(),
+        }
+    }
+
+    /// Refuses a step if another request has deleted the group meanwhile, because the name may be in use again.
+    fn check_same_group(&self, state: &View) -> Result<(), Refusal> {
+        let is_same = PrepareGroupDeletion::new(state, &self.name).cutoffs == self.cutoffs;
+        if is_same { Ok(()) } else { Err(Refusal::not_found("group", self.name.as_str())) }
+    }
+
+    /// How many of these requests should precede the deletion of a group.
+    pub fn count_batches(state: &View, name: &str) -> usize {
+        // The caller could lose their role halfway through the deletion of its group.
+        if state.confers_role(name) || check_deletable(state, name).is_err() {
+            return 0;
+        }
+        state.membership_count(name).saturating_sub(1) / DELETION_BATCH
+    }
+}
+
+impl Decision for PrepareGroupDeletion {
+    type Value = ();
+    type Fault = Refusal;
+
+    // The audit log must not report a deletion that a crash may still prevent.
+    const NAME: &'static str = EditGroup::NAME;
+
+    fn subject(&self) -> String {
+        self.name.clone()
+    }
+
+    fn details(&self, _: &View) -> AuditDetails {
+        AuditDetails::from_iter([("deleting".to_owned(), true.into())])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        check_deletable(on.state, &self.name)?;
+        self.check_same_group(on.state)?;
+        // Removing a user with a role can require a grant. Such users go first, so that a caller without the grant is
+        // refused before anything has changed.
+        let mut users = BTreeSet::new();
+        for user in on.state.role_holders_in(&self.name).chain(on.state.possible_members(&self.name, "")) {
+            if users.insert(user) && users.len() == DELETION_BATCH {
+                break;
             }
-            Some(_) if self.name == on.state.admin_group() && on.state.role_revision(0).is_some() => {
-                Refusal::invalid(
-                    "group",
-                    "the administrator group cannot be deleted: first choose another one with `symbolon group roles`",
-                )
-            }
-            Some(_) => {
-                let mut changes = vec![Change::remove::<Group>(&self.name)];
-                changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
-                changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
-                changes.extend(Change::revoke(Revocation::Group(&self.name), on.state));
-                return Ok(((), changes));
-            }
-        };
-        Err(refusal.into())
+        }
+        Ok((
+            (),
+            users.into_iter().map(|user| Change::remove::<Membership>(&Membership::id(user, &self.name))).collect(),
+        ))
+    }
+}
+
+impl Decision for FinishGroupDeletion {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = DeleteGroup::NAME;
+
+    fn subject(&self) -> String {
+        self.0.subject()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        self.0.check_same_group(on.state)?;
+        DeleteGroup { name: self.0.name.clone() }.judge(on)
     }
 }
 

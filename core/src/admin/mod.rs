@@ -49,7 +49,7 @@ pub use conflicts::ResolveConflict;
 pub use crud::{PutItem, RemoveItem};
 pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
-pub use groups::{AddGroup, DeleteGroup, EditGroup, SetMembership};
+pub use groups::{AddGroup, DeleteGroup, EditGroup, FinishGroupDeletion, PrepareGroupDeletion, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use invitations::{
     CreateInvitation, INVITATION_PATH, InvitationFault, NewInvitation, ReadInvitation, RevokeInvitation,

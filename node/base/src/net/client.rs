@@ -180,8 +180,10 @@ impl Client {
         // A node delays the response to a change for up to `timeout_ms` while it waits for peers.
         let wait_ms = request.uri().query().and_then(|query| query.split_once("&timeout_ms=")?.1.parse().ok());
         let is_configuration = request.uri().path().starts_with(symbolon_api::configuration::PATH);
+        // Deleting a large group takes many writes.
+        let deletes_group = request.method() == "DELETE" && request.uri().path().contains("/api/admin/groups/");
         let (timeout, max_bytes) =
-            if is_configuration { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
+            if is_configuration || deletes_group { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
         let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
             let mut connection = self.dialler.connect(&target).await?;

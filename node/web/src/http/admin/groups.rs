@@ -7,8 +7,14 @@ use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
-use symbolon_core::admin::{AddGroup, DeleteGroup, EditGroup, EditTarget, SetRoleGroups};
+use symbolon_core::admin::{
+    AddGroup, DeleteGroup, EditGroup, EditTarget, FinishGroupDeletion, PrepareGroupDeletion, SetRoleGroups,
+};
+use symbolon_core::fault::Message;
+use symbolon_core::request::{Receipt, Unavailable};
 use symbolon_core::state::{Client, Group, Namespace, View};
+use symbolon_server_base::runtime::task;
+use tokio::sync::oneshot;
 
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
@@ -148,8 +154,49 @@ async fn delete(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
-    let ((), receipt) = commit_change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
+    let receipt = delete_group(&app, admin, name.clone(), wait).await?;
     Ok(receipt_response(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
+}
+
+/// Deletes a group. A large one takes several writes, between which the replica serves other requests.
+pub(in crate::http) async fn delete_group(
+    app: &Arc<App>,
+    admin: Admin,
+    name: String,
+    wait: WaitParams,
+) -> Result<Receipt, ApiError> {
+    let batches = PrepareGroupDeletion::count_batches(&app.handle.view(), &name);
+    if batches == 0 {
+        return Ok(commit_change(app, admin, DeleteGroup { name }, &wait).await?.1);
+    }
+    let (app, batch) = (app.clone(), PrepareGroupDeletion::new(&app.handle.view(), &name));
+    let deletion = async move {
+        // Waiting for the peers keeps them from receiving many batches as one large delta.
+        let pace = wait.at_most_brief();
+        for done in 0..batches {
+            let result = commit_change(&app, admin.clone(), batch.clone(), &pace).await;
+            result.map_err(|error| if done == 0 { error } else { explain_partial_deletion(error) })?;
+        }
+        let result = commit_change(&app, admin, FinishGroupDeletion(batch), &wait).await;
+        result.map(|((), receipt)| receipt).map_err(explain_partial_deletion)
+    };
+    // If the caller disconnects, the group must not be left with some of its members.
+    let (sender, result) = oneshot::channel();
+    task::spawn(async move { drop(sender.send(deletion.await)) });
+    result.await.map_err(|_| Unavailable::Busy)?
+}
+
+/// Adds to an error that the group has lost members, unless another request has completed the deletion.
+fn explain_partial_deletion(mut error: ApiError) -> ApiError {
+    if error.status != 404 {
+        *error.reason = Message::new(
+            "group_deletion_interrupted",
+            "the deletion stopped after some of the group's members were removed: {problem}",
+            &[&error.message],
+        );
+        error.message.clone_from(&error.reason.text);
+    }
+    error
 }
 
 /// A warning about the access rules that name a deleted group.

@@ -47,6 +47,7 @@ mod users;
 
 pub(super) use access::effective_rule;
 pub(super) use api_tokens::parse_new_token as token_creation;
+pub(super) use groups::delete_group;
 pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
 pub(super) use routing::{Requirement, operations, routes};

@@ -6,7 +6,7 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{DeleteGroup, EditGroup, EditTarget, SetMembership};
+use symbolon_core::admin::{EditGroup, EditTarget, SetMembership};
 use symbolon_core::state::{CustomClaims, Group, View};
 
 use super::apps::{GroupAppRow, GroupApps};
@@ -16,6 +16,7 @@ use super::frame::{Frame, MenuItem};
 use super::users::{UserMatch, confirmation_url, display_name, match_user, url_encode, user_page_path};
 use super::{Console, query_param};
 use crate::http::ApiError;
+use crate::http::admin::{Admin, delete_group};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams, WaitParams};
@@ -262,9 +263,9 @@ async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Resul
 
 async fn delete(console: Console, PathParams(name): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let question = DeleteGroup { name: name.clone() };
-    match console.apply_change(question, &WaitParams::from_form(form.get("wait")).or_brief()).await {
-        Ok(((), receipt)) => Ok(console.redirect_done("/ui/groups", "deleted", &receipt)),
-        Err(error) => Ok(reject_form(&deletion_page(&console, &name, error.message)?)),
+    let wait = WaitParams::from_form(form.get("wait")).or_brief().or_page_default();
+    match delete_group(&console.app, Admin::from_session(&console.session), name.clone(), wait).await {
+        Ok(receipt) => Ok(console.redirect_done("/ui/groups", "deleted", &receipt)),
+        Err(error) => Ok(reject_form(&deletion_page(&console, &name, console.translate_error(error).message)?)),
     }
 }

@@ -324,6 +324,12 @@ impl WaitParams {
         self.wait.is_some_and(|holders| holders != RequiredAcks::Reachable)
     }
 
+    /// A brief wait for reachable peers, or less if the caller asks for less. It suits each write of a series.
+    pub(in crate::http) fn at_most_brief(self) -> WaitParams {
+        let wait = self.wait.filter(|acks| *acks == RequiredAcks::AtLeast(0)).or(Some(RequiredAcks::Reachable));
+        WaitParams { wait, timeout_ms: Some(self.timeout_ms.unwrap_or(u64::MAX).min(BRIEF_WAIT.as_millis() as u64)) }
+    }
+
     /// Defaults to a brief wait for reachable peers, for changes that revoke access.
     pub(in crate::http) fn or_brief(self) -> WaitParams {
         match self.wait {
