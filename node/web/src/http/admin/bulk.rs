@@ -20,7 +20,7 @@ use symbolon_server_base::formats::mail_message::Message;
 use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
-use super::page::MAX_PAGE;
+use super::page::{MAX_PAGE, render_users};
 use super::routing::{Requirement, Routes};
 use super::{Admin, commit_change, current_view, not_found, with_receipt};
 use crate::http::middleware::error::no_store;
@@ -82,7 +82,7 @@ async fn select_users(
     let after = names.get(MAX_PAGE - 1).map(|last| last.to_string());
     names.retain(|name| group.is_empty() || view.is_member(name, group));
     names.retain(|name| status.is_none_or(|status| status.matches(&view, name, now)));
-    let mut users = Vec::from_iter(names.iter().filter_map(|name| user_summary(&view, name, now)));
+    let mut users = render_users(&names, |name| user_summary(&view, name, now)).await;
     // A mail error names the server, and the help desk may not read the settings.
     if admin.principal().require(&view, now, &[Permission::View]).is_err() {
         users.iter_mut().filter_map(|user| user.invitation.as_mut()).for_each(|it| it.problem.clear());

@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
-use super::page::Page;
+use super::page::{Page, render_users};
 use super::read_only::ReadOnly;
 use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change, commit_change, not_found, receipt_response, users, with_receipt};
@@ -112,8 +112,8 @@ async fn list_members(
 ) -> Result<Response, ApiError> {
     let (name, view) = (group_key(&app, &name), app.handle.view());
     view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    let members = view.members_after(&name, &page.query.after);
-    Ok(page.respond("members", members.filter_map(|user| users::render(&view, user))))
+    let members = users::select_page(&view, &page, view.members_after(&name, &page.query.after));
+    Ok(page.respond("members", render_users(&members, |user| users::render(&view, user)).await.into_iter()))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {

@@ -21,6 +21,21 @@ use crate::http::{ApiError, App};
 pub(super) const MAX_PAGE: usize = 1000;
 pub(super) const DEFAULT_PAGE: usize = 100;
 
+/// A listing yields to other tasks after this many users.
+const USERS_PER_TURN: usize = 128;
+
+/// Renders users for a list. A full page takes long enough to delay the other requests on its thread.
+pub(super) async fn render_users<T>(names: &[Arc<str>], render: impl Fn(&str) -> Option<T>) -> Vec<T> {
+    let mut rendered = Vec::new();
+    for turn in names.chunks(USERS_PER_TURN) {
+        rendered.extend(turn.iter().filter_map(|name| render(name)));
+        if turn.len() == USERS_PER_TURN {
+            tokio::task::yield_now().await;
+        }
+    }
+    rendered
+}
+
 /// A request for one page of a sorted collection.
 pub(super) struct Page {
     pub(super) query: Pagination,
@@ -40,6 +55,11 @@ impl FromRequestParts<Arc<App>> for Page {
 }
 
 impl Page {
+    /// How many entries [`Page::respond`] reads: those of the page, and one that shows whether more follow.
+    pub(super) fn entries_needed(&self) -> usize {
+        self.query.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE) + 1
+    }
+
     /// Responds with the first of these entries, which must begin after `query.after`.
     pub(super) fn respond<T: Serialize + PageItem>(
         self,

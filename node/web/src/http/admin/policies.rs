@@ -8,7 +8,7 @@ use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult
 use symbolon_core::admin::SetPolicies;
 use symbolon_core::config::Policies;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::request::Receipt;
+use symbolon_core::request::{Receipt, Unavailable};
 use symbolon_core::state::{Group, Profile, View};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use tokio::task::JoinSet;
@@ -73,7 +73,7 @@ pub(in crate::http) async fn preview_policies(
     app: &Arc<App>,
     values: PolicyValues,
 ) -> Result<SettingsTestResult, ApiError> {
-    let view = app.handle.view();
+    let view = Arc::clone(&app.handle.view());
     let policies = SetPolicies { values: json!(values), replaces: false, author: None }.resulting_policies(&view)?;
     let mut queries = JoinSet::new();
     for node in app.members.other_members() {
@@ -87,7 +87,7 @@ pub(in crate::http) async fn preview_policies(
     let mut files = queries.join_all().await;
     files.push((view.identity.node, Ok(view.config.policies.clone())));
     files.sort_by_key(|(node, _)| name_or_id(&view, *node));
-    let result = |(node, file): (NodeId, Result<Option<Policies>, PeerQueryError>)| {
+    let result = move |(node, file): (NodeId, Result<Option<Policies>, PeerQueryError>)| {
         let (status, detail) = match file {
             Ok(file) => ("passed", describe_effect(&view, &policies, file.as_ref())),
             Err(PeerQueryError::Older) => ("unsupported", "this node's version does not enforce policies".to_owned()),
@@ -96,7 +96,9 @@ pub(in crate::http) async fn preview_policies(
         };
         NodeTestResult { node: name_or_id(&view, node).to_string(), status: status.to_owned(), detail }
     };
-    let nodes: Vec<NodeTestResult> = files.into_iter().map(result).collect();
+    // Each result reads all users.
+    let nodes = app.blocking_pool.compute(move || Vec::from_iter(files.into_iter().map(result))).await;
+    let nodes = nodes.ok_or(Unavailable::Busy)?;
     Ok(SettingsTestResult { ok: nodes.iter().all(|node| node.status == "passed"), nodes })
 }
 

@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key, group_keys};
-use super::page::Page;
+use super::page::{Page, render_users};
 use super::read_only::ReadOnly;
 use super::routing::{Requirement, Routes, describe_action};
 use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_warning};
@@ -173,8 +173,13 @@ pub(super) fn resolve_user(app: &App, typed: String) -> String {
 
 async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
-    let names = view.all::<Profile>(&page.query.after).map(|(name, _)| name);
-    page.respond("users", names.filter_map(|name| render(&view, name)))
+    let names = select_page(&view, &page, view.all::<Profile>(&page.query.after).map(|(name, _)| &**name));
+    page.respond("users", render_users(&names, |name| render(&view, name)).await.into_iter())
+}
+
+/// The first of these names that belong to users, as many as the page needs.
+pub(super) fn select_page<'a>(view: &View, page: &Page, names: impl Iterator<Item = &'a str>) -> Vec<Arc<str>> {
+    names.filter(|name| view.user(name).is_some()).take(page.entries_needed()).map(Arc::from).collect()
 }
 
 async fn show_user(
