@@ -198,6 +198,13 @@ impl View {
         })
     }
 
+    /// The login name of the user with this [`Sub`]. One scan is much cheaper than building the index.
+    pub(super) fn find_user_by_sub(&self, sub: Sub) -> Option<&str> {
+        let all = collection_cells(&self.cells, Sub::COLLECTION);
+        let candidates = all.filter(|(_, cell)| decode_subs(cell).any(|stored| stored == sub));
+        candidates.map(|(user, _)| &**user).find(|user| self.get::<Sub>(user) == Some(&sub))
+    }
+
     /// A `sub` of this user that another node gave to another user concurrently. Apps could not distinguish the two, so
     /// both count as disabled until one is deleted.
     pub fn contested_subject(&self, user: &str, sub: Sub) -> Option<&str> {

@@ -268,7 +268,7 @@ impl View {
             |list: &EntryValue| encoded_lines(list).filter_map(SessionListItem::read).any(|line| line.name == sid);
         let mut lists = self.entries.range(list_entry_id(Sub([0; 16]))..=list_entry_id(Sub([u8::MAX; 16])));
         let (list, _) = lists.find(|&(id, _)| self.entries.get(id).is_some_and(has_session))?;
-        self.all::<Sub>("").find(|(_, sub)| sub.0 == list.id).map(|(user, _)| &**user)
+        self.find_user_by_sub(Sub(list.id))
     }
 
     /// Whether a user is signed in in some browser, according to [`View::sessions_of`].
