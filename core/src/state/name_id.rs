@@ -1,14 +1,41 @@
 //! Looks up and checks the custom claims that SAML apps use as a user's `NameID`.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
 use minicbor::Decoder;
 
+use super::chunked_set::ChunkedSet;
 use super::name::normalize_name;
-use super::{Client, Profile, UserRange, View};
+use super::{Client, CollectionValue, Profile, UserRange, Value, View};
+use crate::crdt::Cell;
 
 /// The CBOR key of [`Profile::claims`].
 const CLAIMS_KEY: u32 = 17;
+/// The most claims that are indexed. For further ones, a lookup reads every profile.
+const MAX_INDEXED_CLAIMS: usize = 32;
+
+/// The hash of a claim's normalized value, and a user who has or had that value.
+type ClaimPosting = (u64, Arc<str>);
+
+/// The users by their values of each claim that has been a `NameID` since the node started. Former values stay, so
+/// callers check the profile.
+#[derive(Clone, Default)]
+pub(super) struct NameIdIndex(Vec<(Arc<str>, ChunkedSet<ClaimPosting>)>);
+
+impl NameIdIndex {
+    /// Adds the values in a user's profile cell.
+    pub(super) fn index_profile(&mut self, user: &Arc<str>, cell: &Cell<Value>) {
+        for (claim, postings) in &mut self.0 {
+            for_each_value(cell, claim, |value| postings.insert((hash_value(value), user.clone())));
+        }
+    }
+
+    fn postings_for(&self, claim: &str) -> Option<&ChunkedSet<ClaimPosting>> {
+        self.0.iter().find(|(indexed, _)| **indexed == *claim).map(|(_, postings)| postings)
+    }
+}
 
 impl Client {
     /// The custom claim that is this app's SAML `NameID`.
@@ -36,18 +63,23 @@ impl View {
         self.name_id_claims().any(|claim| before(claim) != after.claim_values(claim))
     }
 
-    /// All users' values of a claim, normalized like usernames. This reads every profile, including concurrent versions.
-    pub(crate) fn claim_values_in_use(&self, claim: &str) -> BTreeSet<String> {
-        let mut values = BTreeSet::new();
-        for (_, cell) in self.profile_cells(&UserRange::after("")) {
-            for version in cell.siblings() {
-                has_value(version.value.raw(), claim, |value| {
-                    values.insert(normalize_name(value));
-                    false
-                });
+    /// Indexes the claim that an app uses as its `NameID`, unless it is indexed already.
+    pub(super) fn index_name_id_claim(&mut self, app: &str) {
+        let versions = self.cell(Client::COLLECTION, app).into_iter().flat_map(Cell::siblings);
+        let claims = versions.filter_map(|version| version.value.read::<Client>()?.name_id_claim());
+        for claim in BTreeSet::from_iter(claims.map(Arc::<str>::from)) {
+            let index = self.aliases.name_id_index();
+            if index.postings_for(&claim).is_some() || index.0.len() == MAX_INDEXED_CLAIMS {
+                continue;
             }
+            let mut postings = Vec::new();
+            for (user, cell) in self.profile_cells(&UserRange::after("")) {
+                for_each_value(cell, &claim, |value| postings.push((hash_value(value), user.clone())));
+            }
+            postings.sort_unstable();
+            postings.dedup();
+            self.aliases.name_id_index_mut().0.push((claim, ChunkedSet::from_sorted(&postings)));
         }
-        values
     }
 
     /// Whether any other user, even a disabled one, has this value of a claim. Values are compared like usernames,
@@ -55,12 +87,40 @@ impl View {
     pub(crate) fn is_claim_of_another(&self, claim: &str, value: &str, user: &str) -> bool {
         let wanted = normalize_name(value);
         let is_same = |other: &str| normalize_name(other) == wanted;
-        self.profile_cells(&UserRange::after("")).any(|(other, cell)| {
-            // Decoded profiles stay in memory, so only candidates are decoded.
-            **other != *user
-                && cell.siblings().any(|it| has_value(it.value.raw(), claim, is_same).unwrap_or(true))
+        let is_rival = |other: &str| {
+            other != user
                 && self.user(other).is_some_and(|it| it.profile.claim_values(claim).iter().any(|it| is_same(it)))
+        };
+        if let Some(postings) = self.aliases.name_id_index().postings_for(claim) {
+            let first = (hash_value(value), Arc::default());
+            return postings.iter_after(&first).take_while(|it| it.0 == first.0).any(|(_, other)| is_rival(other));
+        }
+        // Decoded profiles stay in memory, so only candidates are decoded.
+        self.profile_cells(&UserRange::after("")).any(|(other, cell)| {
+            cell.siblings().any(|it| has_value(it.value.raw(), claim, is_same).unwrap_or(true)) && is_rival(other)
         })
+    }
+}
+
+fn hash_value(value: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    normalize_name(value).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Passes each value of a claim in a profile's concurrent versions to `visit`.
+fn for_each_value(cell: &Cell<Value>, claim: &str, mut visit: impl FnMut(&str)) {
+    for version in cell.siblings() {
+        let outcome = has_value(version.value.raw(), claim, |value| {
+            visit(value);
+            false
+        });
+        // A missed value would let two users share a NameID, so an unexpected encoding is decoded in full.
+        if outcome != Some(false)
+            && let Some(profile) = version.value.read::<Profile>()
+        {
+            profile.claim_values(claim).iter().map(String::as_str).for_each(&mut visit);
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use minicbor::Decoder;
 use super::former_subject::SubjectIndex;
 use super::member_index::MemberIndex;
 use super::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
+use super::name_id::NameIdIndex;
 use super::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
 use crate::crdt::{Cell, DottedStore};
 use crate::mutants::mutate;
@@ -23,7 +24,7 @@ use crate::mutants::mutate;
 ///
 /// A user may be listed under a name that they no longer have, so callers must check the user's cells.
 #[derive(Clone, Default)]
-pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, MemberIndex);
+pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, MemberIndex, NameIdIndex);
 
 /// The CBOR keys of two fields of [`Profile`].
 const EMAIL_KEY: u32 = 8;
@@ -43,8 +44,12 @@ impl UserNameIndex {
         }
         listed.sort_unstable();
         listed.dedup();
-        let mut aliases =
-            UserNameIndex(OrdMap::new(), SubjectIndex::from_cells(cells), MemberIndex::from_cells(cells));
+        let mut aliases = UserNameIndex(
+            OrdMap::new(),
+            SubjectIndex::from_cells(cells),
+            MemberIndex::from_cells(cells),
+            NameIdIndex::default(),
+        );
         for users in listed.chunk_by(|one, next| one.0 == next.0) {
             aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
         }
@@ -59,6 +64,7 @@ impl UserNameIndex {
             return;
         }
         let Some(cell) = cells.get(changed) else { return };
+        self.3.index_profile(&changed.id, cell);
         for_each_indexed_name(&changed.id, cell, |name| self.insert(cells, bucket_of(name), &changed.id));
     }
 
@@ -70,6 +76,15 @@ impl UserNameIndex {
     /// The index of users by group.
     pub(super) fn member_index(&self) -> &MemberIndex {
         &self.2
+    }
+
+    /// The index of users by SAML `NameID`.
+    pub(super) fn name_id_index(&self) -> &NameIdIndex {
+        &self.3
+    }
+
+    pub(super) fn name_id_index_mut(&mut self) -> &mut NameIdIndex {
+        &mut self.3
     }
 
     fn insert(&mut self, cells: &DottedStore<CellId, Value>, at: NameBucket, user: &Arc<str>) {

@@ -49,7 +49,7 @@ struct ImportPass<'a> {
     new_groups: BTreeSet<String>,
     /// The verified email addresses of the users that this batch creates.
     verified_addresses: BTreeSet<String>,
-    /// The values in use of each `NameID` claim that occurs in this batch.
+    /// The values of each `NameID` claim that the users of this batch have.
     name_ids: BTreeMap<String, BTreeSet<String>>,
 }
 

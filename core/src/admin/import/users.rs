@@ -122,8 +122,8 @@ impl<'a> ImportPass<'a> {
             if own.is_empty() {
                 continue;
             }
-            let in_use = self.name_ids.entry(claim.to_owned()).or_insert_with(|| state.claim_values_in_use(claim));
-            if !in_use.is_disjoint(&own) {
+            let in_use = self.name_ids.entry(claim.to_owned()).or_default();
+            if own.iter().any(|value| in_use.contains(value) || state.is_claim_of_another(claim, value, "")) {
                 consequences.push(Consequence::SharedNameId(claim.to_owned()));
             }
             in_use.extend(own);

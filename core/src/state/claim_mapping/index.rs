@@ -29,6 +29,7 @@ impl View {
             |cell: &Cell<Value>| cell.siblings().any(|it| has_mapping_key(it.value.raw()) != Some(false));
         if self.cells.get(id).is_some_and(is_candidate) {
             self.merges.mapping_apps.insert(id.id.clone());
+            self.index_name_id_claim(&id.id);
         } else {
             self.merges.mapping_apps.remove(&id.id);
         }
