@@ -127,19 +127,39 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     /// `acknowledged` must contain the vector of *each* other member: one that is left out could bring back a value
     /// whose removal it never saw.
     pub fn drop_empty(&mut self, acknowledged: &[&VersionVector]) -> Vec<K> {
-        self.drop_where(Bound::Unbounded, |cell| acknowledged.iter().all(|vector| cell.is_covered_by(vector)))
+        self.drop_where(Bound::Unbounded, usize::MAX, |cell| {
+            acknowledged.iter().all(|vector| cell.is_covered_by(vector))
+        })
     }
 
     /// Drops the empty cells whose latest op is older than `horizon`, even if some members have not acknowledged
     /// them. Those members are then below the GC floor and need a full sync.
     pub fn drop_before_horizon(&mut self, horizon: Hlc) -> Vec<K> {
-        self.drop_where(Bound::Excluded(horizon), |_| true)
+        self.drop_where(Bound::Excluded(horizon), usize::MAX, |_| true)
     }
 
-    fn drop_where(&mut self, until: Bound<Hlc>, stable: impl Fn(&Cell<V>) -> bool) -> Vec<K> {
+    /// Drops at most `limit` empty cells: first as [`Self::drop_before_horizon`] does, then as [`Self::drop_empty`].
+    pub(crate) fn drop_empty_batch(
+        &mut self,
+        horizon: Hlc,
+        acknowledged: Option<&VersionVector>,
+        limit: usize,
+    ) -> Vec<K> {
+        let mut dropped = self.drop_where(Bound::Excluded(horizon), limit, |_| true);
+        if let Some(vector) = acknowledged {
+            let room = limit - dropped.len();
+            dropped.extend(self.drop_where(Bound::Unbounded, room, |cell| cell.is_covered_by(vector)));
+        }
+        dropped
+    }
+
+    fn drop_where(&mut self, until: Bound<Hlc>, limit: usize, stable: impl Fn(&Cell<V>) -> bool) -> Vec<K> {
         let due = |touched: &Hlc| (Bound::Unbounded, until).contains(touched);
         let mut dropped = Vec::new();
         for (touched, key) in self.empty.iter().take_while(|(touched, _)| due(touched)) {
+            if dropped.len() == limit {
+                break;
+            }
             let cell = self.cells.get(key).expect("an empty cell is a cell");
             if cell.is_covered_by(&self.vector) && stable(cell) {
                 dropped.push((*touched, key.clone(), cell.clone()));
@@ -204,7 +224,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         self.vector.raise(replica, dot.seq);
         self.replace_cell(key, before, cell);
         mutate!(ShallowContext, {
-            self.drop_where(Bound::Unbounded, |_| true);
+            self.drop_where(Bound::Unbounded, usize::MAX, |_| true);
         });
         dot
     }

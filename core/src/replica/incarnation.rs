@@ -29,6 +29,8 @@ use crate::wire::record;
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
 const FAST_UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// The most tombstones that one round of maintenance drops, because requests wait for its write.
+const TOMBSTONE_BATCH: usize = 2000;
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
 /// gradually would in time look like one that has jumped.
 const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
@@ -291,7 +293,10 @@ impl Replica {
         }
         let horizon = self.clock.wall().before(self.journal.head().config.gossip.remove_horizon);
         let vector = self.stable_vector().filter(|vector| self.upkeep.may_purge_tombstones(vector));
-        let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref());
+        let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), TOMBSTONE_BATCH);
+        if cells == TOMBSTONE_BATCH {
+            self.upkeep.record_removal(); // The next round continues, even if the vector stays the same.
+        }
         if cells > 0 {
             self.journal.defer(DeferredEffect::Note(Fact::Dropped { cells }));
         }

@@ -97,10 +97,9 @@ impl Journal {
     }
 
     /// Drops the tombstones that are older than `horizon`, and those covered by the given vector, which all nodes
-    /// have reached. Returns their number.
-    pub fn drop_tombstones(&mut self, horizon: Hlc, held: Option<&VersionVector>) -> usize {
-        let mut dropped = self.head.cells.drop_before_horizon(horizon);
-        dropped.extend(held.into_iter().flat_map(|held| self.head.cells.drop_empty(&[held])));
+    /// have reached. Returns their number, which is at most `limit`.
+    pub fn drop_tombstones(&mut self, horizon: Hlc, held: Option<&VersionVector>, limit: usize) -> usize {
+        let dropped = self.head.cells.drop_empty_batch(horizon, held, limit);
         let count = dropped.len();
         if count > 0 {
             self.pending.cells.extend(dropped);
