@@ -112,7 +112,7 @@ impl Decision for Invite {
     /// A missing cluster key is not audited: it is normal on a standalone node, and `symbolon node invite` responds
     /// by creating one.
     fn is_worth_a_line(answer: &Result<Self::Value, Refusal>) -> bool {
-        !answer.as_ref().is_err_and(|refusal| *refusal == no_cluster_key())
+        !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "cluster")
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Invitation> {

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 pub use self::token::{NegotiateToken, TokenFault};
 use super::directory::clear_revocation;
 use super::second_factor::{self, FirstFactorResult};
-use super::session::{self, OpenSession, Session, SessionFault, amr};
+use super::session::{OpenSession, Session, SessionFault, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
 use crate::mutants::{Mutant, enforce, mutate, trigger};
@@ -160,7 +160,7 @@ impl Question for MayNegotiate {
         }
         let Some(cookie) = self.cookie.clone() else { return Outcome::answer(true) };
         // A user with a valid session is here to sign in again, or as another user.
-        let is_over = |session| matches!(session, Err(SessionFault::Void(why)) if why != session::REVOKED_MESSAGE);
-        OpenSession { cookie }.decide(on).map(is_over)
+        let open = OpenSession { cookie };
+        open.decide(on).map(|session| matches!(session, Err(SessionFault::Void(_))) && !open.is_revoked(on))
     }
 }

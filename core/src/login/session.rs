@@ -48,8 +48,11 @@ pub mod amr {
     pub use self::MFA as SEVERAL;
 }
 
-/// The fault of a session that was ended before it expired.
-pub(super) const REVOKED_MESSAGE: &str = "the session was signed out or revoked";
+/// Distinguishes a revocation from other faults, which [`SessionFault::Void`] does only in its text.
+enum CookieFault {
+    Revoked,
+    Other(SessionFault),
+}
 
 const VERSION: u8 = 2;
 const KEY_ID_END: usize = 17;
@@ -282,9 +285,23 @@ impl OpenSession {
     /// Validates the cookie without applying sign-in policies. An unknown wrapping key ID is rejected immediately, so
     /// that arbitrary input cannot trigger peer lookups.
     pub(super) fn open_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
-        let reject = |reason| Outcome::answer(Err(SessionFault::Void(reason)));
+        self.validate_cookie(on).map(|validated| {
+            validated.map_err(|fault| match fault {
+                CookieFault::Revoked => SessionFault::Void("the session was signed out or revoked"),
+                CookieFault::Other(fault) => fault,
+            })
+        })
+    }
+
+    /// Whether the session was signed out or revoked before it expired.
+    pub(super) fn is_revoked(&self, on: &Context<'_>) -> bool {
+        matches!(self.validate_cookie(on), Outcome::Done { answer: Err(CookieFault::Revoked), .. })
+    }
+
+    fn validate_cookie(&self, on: &Context<'_>) -> Outcome<Result<Session, CookieFault>> {
+        let reject = |reason| Outcome::answer(Err(CookieFault::Other(SessionFault::Void(reason))));
         if !on.state.may(Activity::Validate) {
-            return Outcome::answer(Err(SessionFault::NotYet));
+            return Outcome::answer(Err(CookieFault::Other(SessionFault::NotYet)));
         }
         let Some(sealed) = EncryptedCookie::parse(&self.cookie) else {
             return reject("the session cookie is malformed");
@@ -294,7 +311,7 @@ impl OpenSession {
             return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
                 true => Outcome::Missing(
                     on.state.newer_lookup(DataKey::WrappingKey(sealed.key)),
-                    Err(SessionFault::Void(reason)),
+                    Err(CookieFault::Other(SessionFault::Void(reason))),
                 ),
                 false => reject(reason),
             };
@@ -304,16 +321,16 @@ impl OpenSession {
         };
         match on.state.check(&session, on.now.wall) {
             Ok(()) => Outcome::answer(Ok(session)),
-            Err(CredentialRejection::Unavailable) => Outcome::answer(Err(SessionFault::NotYet)),
+            Err(CredentialRejection::Unavailable) => Outcome::answer(Err(CookieFault::Other(SessionFault::NotYet))),
             Err(CredentialRejection::Expired) => reject("the session has expired"),
             Err(CredentialRejection::NotYetValid) => reject("the session's start time is in the future"),
             Err(CredentialRejection::UnknownUser) => Outcome::Missing(
                 on.state.reference_lookup(DataKey::User(session.user)),
-                Err(SessionFault::Void("the session's user no longer exists")),
+                Err(CookieFault::Other(SessionFault::Void("the session's user no longer exists"))),
             ),
             Err(CredentialRejection::ReplacedUser) => reject("the session's username now belongs to another user"),
             Err(CredentialRejection::DisabledUser) => reject("the user is disabled"),
-            Err(_) => reject(REVOKED_MESSAGE),
+            Err(_) => Outcome::answer(Err(CookieFault::Revoked)),
         }
     }
 }
