@@ -221,6 +221,8 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     assert_eq!(error["reason"], line["details"]["message"]);
     let invalid = world.json("POST", "/api/admin/clients", Some(json!({ "client_name": "" }))).await.expect(400);
     assert_eq!(invalid.json()["reason"]["field"], "client_name");
+    let invalid = world.json("POST", "/api/admin/users", Some(json!({ "username": "" }))).await.expect(400);
+    assert_eq!(invalid.json()["reason"]["field"], "username");
 
     // One entry as a release without IDs stored it, and one whose text only its ID explains.
     let (old, by_id) = (released("the link has ended"), released("a text is needed"));

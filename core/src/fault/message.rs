@@ -42,4 +42,15 @@ impl Message {
     pub fn without_id(text: &str) -> Message {
         Message { text: text.to_owned(), ..Message::default() }
     }
+
+    /// Removes the field's name from the start of `text`, which is this message in any language.
+    pub fn strip_field<'a>(&self, text: &'a str) -> &'a str {
+        self.field.as_deref().and_then(|field| text.strip_prefix(field)?.strip_prefix(": ")).unwrap_or(text)
+    }
+}
+
+impl From<String> for Message {
+    fn from(text: String) -> Message {
+        Message { text, ..Message::default() }
+    }
 }

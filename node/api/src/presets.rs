@@ -34,7 +34,8 @@ pub struct PresetParameter {
     /// Whether the preset cannot be used without it.
     pub is_required: bool,
     is_valid: fn(&str) -> bool,
-    problem: &'static str,
+    /// The error message for an invalid value.
+    pub problem: &'static str,
 }
 
 const DOMAIN: PresetParameter = PresetParameter {

@@ -186,12 +186,11 @@ fn parse_upstream(name: &str, given: Vec<(SectionField, OptionValue)>, parsed: &
         let set = upstreams::find_field(key).and_then(|field| draft.set_field(field, given));
         set.map_err(|problem| Invalid::new(key, problem))?;
     }
-    let Some(problem) = draft.add_to(parsed).into_iter().next() else { return Ok(()) };
-    // All messages begin with their key, except the one about open sign-up at GitHub.
-    let keyed =
-        problem.message.split_once(' ').and_then(|(key, rest)| Some((upstreams::find_field(key).ok()?.key, rest)));
-    let (key, problem) = keyed.unwrap_or(("allowed_groups", &problem.message));
-    Err(Invalid::new(key, problem))
+    if let Some(invalid) = draft.find_invalid_field() {
+        return Err(invalid);
+    }
+    // Only a duplicate name remains to be found.
+    draft.add_to(parsed).pop().map_or(Ok(()), |problem| Err(Invalid::new("name", problem.message)))
 }
 
 /// Words a problem of the file's parser for the replicated settings, in which a key contains its secret itself.

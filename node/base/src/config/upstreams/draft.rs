@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use symbolon_core::config::{Upstream, UpstreamProtocol};
+use symbolon_core::fault::Invalid;
 
 use super::{FIELDS, SECTION, UpstreamField};
 use crate::config::options::OptionValue;
@@ -64,10 +65,17 @@ impl UpstreamDraft {
         (field.set)(&mut self.upstream, given)
     }
 
+    /// The first field that is missing or contradicts another.
+    pub(in crate::config) fn find_invalid_field(&self) -> Option<Invalid> {
+        let first = self.missing_fields().into_iter().chain(self.find_conflicts()).next();
+        first.or_else(|| Some(Invalid::new("allowed_groups", self.find_open_sign_up()?)))
+    }
+
     /// Adds the provider to the settings, and returns its problems.
     pub fn add_to(self, settings: &mut Settings) -> Vec<ConfigProblem> {
-        let mut messages = self.missing_fields();
-        messages.extend(self.find_conflicts());
+        let invalid = self.missing_fields().into_iter().chain(self.find_conflicts());
+        let mut messages = Vec::from_iter(invalid.map(|invalid| format!("{} {}", invalid.field, invalid.problem)));
+        messages.extend(self.find_open_sign_up().map(str::to_owned));
         let UpstreamDraft { place, mut upstream, secret_file, .. } = self;
         if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
             messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
@@ -85,7 +93,7 @@ impl UpstreamDraft {
         messages.into_iter().map(problem).collect()
     }
 
-    fn missing_fields(&self) -> Vec<String> {
+    fn missing_fields(&self) -> Vec<Invalid> {
         let mut required = vec!["name"];
         required.extend((self.upstream.protocol != UpstreamProtocol::GitHub).then_some("issuer"));
         required.push("client_id");
@@ -93,10 +101,14 @@ impl UpstreamDraft {
         if self.upstream.protocol == UpstreamProtocol::OAuth2 {
             required.extend(self.endpoints().map(|(key, _)| key));
         }
-        required.into_iter().filter(|key| !self.given.contains(key)).map(|key| format!("{key} is required")).collect()
+        required
+            .into_iter()
+            .filter(|key| !self.given.contains(key))
+            .map(|key| Invalid::new(key, "is required"))
+            .collect()
     }
 
-    fn find_conflicts(&self) -> Vec<String> {
+    fn find_conflicts(&self) -> Vec<Invalid> {
         let upstream = &self.upstream;
         let kind = match upstream.protocol {
             UpstreamProtocol::OpenId => "oidc",
@@ -105,23 +117,27 @@ impl UpstreamDraft {
         };
         let misplaced =
             TYPE_SPECIFIC_FIELDS.iter().filter(|(key, kinds)| self.given.contains(key) && !kinds.contains(&kind));
-        let mut found: Vec<String> = misplaced
-            .map(|(key, kinds)| format!("{key} applies only to the type {}, not to {kind}", kinds.join(" or ")))
+        let mut found: Vec<Invalid> = misplaced
+            .map(|(key, kinds)| {
+                Invalid::new(*key, format!("applies only to the type {}, not to {kind}", kinds.join(" or ")))
+            })
             .collect();
         let insecure =
             self.endpoints().into_iter().filter(|(_, url)| !url.is_empty() && !upstream.allows_endpoint(url));
-        found.extend(insecure.map(|(key, _)| format!("{key} must use https, because the issuer URL does")));
+        found.extend(insecure.map(|(key, _)| Invalid::new(key, "must use https, because the issuer URL does")));
         if kind == "oidc" && upstream.claims.iter().any(|(claim, _)| claim == "sub") {
-            found.push("claims cannot map sub for the type oidc, whose ID token identifies the user".to_owned());
-        }
-        if kind == "github" && upstream.allowed_groups.is_empty() && !self.given.contains("new_users") {
-            found.push(
-                "every GitHub user could create an account: list your organization in allowed_groups, or set \
-                 new_users explicitly"
-                    .to_owned(),
-            );
+            found
+                .push(Invalid::new("claims", "cannot map sub for the type oidc, whose ID token identifies the user"));
         }
         found
+    }
+
+    fn find_open_sign_up(&self) -> Option<&'static str> {
+        let is_open = self.upstream.allowed_groups.is_empty() && !self.given.contains("new_users");
+        (is_open && self.upstream.protocol == UpstreamProtocol::GitHub).then_some(
+            "every GitHub user could create an account: list your organization in allowed_groups, or set \
+             new_users explicitly",
+        )
     }
 
     fn endpoints(&self) -> [(&'static str, &str); 3] {

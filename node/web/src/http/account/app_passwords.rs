@@ -108,7 +108,7 @@ async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, Early
             let text = &owner.app.text;
             let problem = text.localize(&error.reason);
             // The prefix is the name of a field in the core, which the form does not show.
-            let problem = text.account.refused(problem.split_once(": ").map_or(&*problem, |(_, rest)| rest));
+            let problem = text.account.refused(error.reason.strip_field(&problem));
             (StatusCode::BAD_REQUEST, owner.page("open=app-password", Some(problem))).into_response()
         }
         _ => owner.refuse(&error),

@@ -130,7 +130,7 @@ async fn apply_steps(
     let steps = steps.collect::<Result<_, Refusal>>()?;
     match commit_change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
         Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
-        Err(error) if error.message.split(':').next() == Some(ApplySteps::OUTDATED) => {
+        Err(error) if error.field() == Some(ApplySteps::OUTDATED) => {
             Err(ApiError::with_message(409, "conflict", *error.reason))
         }
         Err(error) => Err(error),

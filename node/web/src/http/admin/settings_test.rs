@@ -96,20 +96,22 @@ pub(in crate::http) async fn test_section(
 }
 
 fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<(), ApiError> {
-    let problem = match (to, user) {
-        (Some(_), _) if section != "mail" => "to: a test email can be sent only for the section mail".to_owned(),
+    let (field, message) = match (to, user) {
+        (Some(_), _) if section != "mail" => {
+            ("to", "to: a test email can be sent only for the section mail".to_owned())
+        }
         (Some(to), _) if !is_email_address(to) => {
-            format!("to: {to:?} is not a valid email address; use an address such as eva@example.org")
+            ("to", format!("to: {to:?} is not a valid email address; use an address such as eva@example.org"))
         }
         (_, Some(_)) if section != "directory" => {
-            "user: a user can be looked up only for the section directory".to_owned()
+            ("user", "user: a user can be looked up only for the section directory".to_owned())
         }
         (_, Some(user)) if user.len() > MAX_USER_BYTES => {
-            format!("user: the username to look up exceeds the {MAX_USER_BYTES}-byte limit")
+            ("user", format!("user: the username to look up exceeds the {MAX_USER_BYTES}-byte limit"))
         }
         _ => return Ok(()),
     };
-    Err(ApiError::new(400, "invalid", problem))
+    Err(ApiError::new(400, "invalid", message).with_field(field))
 }
 
 async fn test_member(

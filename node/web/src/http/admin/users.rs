@@ -118,16 +118,16 @@ pub(super) fn routes() -> Routes {
 }
 
 fn parse_password(body: &UserBody) -> Result<Option<Password>, ApiError> {
-    let invalid = |problem: String| Err(ApiError::new(400, "invalid", problem));
+    let invalid = |problem: String| Err(ApiError::from(Refusal::invalid("password", problem)));
     match (&body.password, &body.password_hash) {
-        (Some(_), Some(_)) => invalid("password: set either password or password_hash, not both".to_owned()),
+        (Some(_), Some(_)) => invalid("set either password or password_hash, not both".to_owned()),
         (Some(password), None) if password.is_empty() || password.len() > MAX_PASSWORD_BYTES => {
-            invalid(format!("password: must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
+            invalid(format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long"))
         }
         (Some(password), None) => Ok(Some(Password::Plain(password.clone()))),
         (None, Some(hash)) => match validate_hash(hash) {
             Ok(()) => Ok(Some(Password::Hash(hash.clone()))),
-            Err(problem) => invalid(format!("password_hash: {problem}")),
+            Err(problem) => Err(Refusal::invalid("password_hash", problem).into()),
         },
         (None, None) => Ok(None),
     }
@@ -199,11 +199,11 @@ async fn add_user(
     Params(wait): Params<WaitParams>,
     Json(body): Json<UserBody>,
 ) -> Result<Response, ApiError> {
-    let missing = || ApiError::new(400, "invalid", "username: a username is required");
+    let missing = || ApiError::new(400, "invalid", "username: a username is required").with_field("username");
     let typed = body.username.clone().ok_or_else(missing)?;
     let (groups, password) = (group_keys(&app, &body.groups.clone().unwrap_or_default()), parse_password(&body)?);
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
-    let (sub, receipt) = commit_change(&app, admin, question, &wait).await?;
+    let (sub, receipt) = commit_change(&app, admin, question, &wait).await.map_err(ApiError::with_username_field)?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
     let warning = password_warning(&app, &user.username, body.password.as_ref());
     Ok((StatusCode::CREATED, with_warning(user, &receipt, warning)).into_response())
@@ -224,7 +224,7 @@ async fn edit_user(
     {
         let message = "username: to rename the user, append /name to this path; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
-        return Err(ApiError::new(400, "invalid", message));
+        return Err(ApiError::new(400, "invalid", message).with_field("username"));
     }
     let current = render(&app.handle.view(), &id);
     let outdated = READ_ONLY.strip_from(&mut fields, current.as_ref().map(to_fields).as_ref())?;
@@ -234,7 +234,7 @@ async fn edit_user(
     let password = parse_password(&body)?;
     if let Some(field) = named.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password)) {
         let problem = format!("{field}: a password cannot be removed; set a new one, or omit this field");
-        return Err(ApiError::new(400, "invalid", problem));
+        return Err(ApiError::new(400, "invalid", problem).with_field(field));
     }
     let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
     let groups = body.groups.map(|groups| group_keys(&app, &groups));

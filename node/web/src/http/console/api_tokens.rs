@@ -12,6 +12,7 @@ use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenSta
 use super::Console;
 use super::confirmation::ConfirmActionPage;
 use super::frame::{Frame, MenuItem};
+use crate::http::ApiError;
 use crate::http::admin::token_creation;
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::FormBaseline;
@@ -67,8 +68,7 @@ struct NewPage<'a> {
     days: &'a str,
     roles: Vec<Choice<'a>>,
     grants: Vec<Choice<'a>>,
-    /// The error message, which starts with the name of its field if it has one.
-    problem: String,
+    error: Option<ApiError>,
 }
 
 /// A radio button or a checkbox.
@@ -101,8 +101,9 @@ struct TransferPage<'a> {
 impl NewPage<'_> {
     /// The error of a text field. Errors of other fields, and general errors, belong to the field `""`.
     fn problem_of(&self, field: &str) -> &str {
-        let prefixed = |name: &'static str| Some((name, self.problem.strip_prefix(name)?.strip_prefix(": ")?));
-        let (place, problem) = prefixed("name").or_else(|| prefixed("expires_in")).unwrap_or(("", &self.problem));
+        let Some(error) = &self.error else { return "" };
+        let located = error.field().zip(error.problem_of(&["name", "expires_in"]));
+        let (place, problem) = located.unwrap_or(("", &error.message));
         if place == field { problem } else { "" }
     }
 }
@@ -156,14 +157,7 @@ fn new_page<'a>(console: &'a Console, role: &str, grants: &[&str]) -> NewPage<'a
     let roles = TokenRole::ALL.map(|one| choice(one.name(), role_texts(texts, one), one.name() == role));
     let grants = TokenGrant::ALL.map(|one| choice(one.name(), grant_texts(texts, one), grants.contains(&one.name())));
     let frame = console.frame(MenuItem::Settings, "");
-    NewPage {
-        frame,
-        name: "",
-        days: DEFAULT_DAYS,
-        roles: roles.into(),
-        grants: grants.into(),
-        problem: String::new(),
-    }
+    NewPage { frame, name: "", days: DEFAULT_DAYS, roles: roles.into(), grants: grants.into(), error: None }
 }
 
 async fn new(console: Console) -> Response {
@@ -184,15 +178,15 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
         owner: None,
     };
     let created = match token_creation(&console.app, body, Actor::User(console.session.user.clone())) {
-        Ok(question) => console.apply_change(question, &WaitParams::default()).await.map_err(|error| error.message),
-        Err(refusal) => Err(console.app.text.localize_text(&refusal.to_string()).into_owned()),
+        Ok(question) => console.apply_change(question, &WaitParams::default()).await,
+        Err(refusal) => Err(console.translate_error(refusal.into())),
     };
     Ok(match created {
         Ok((created, _)) => {
             let (frame, issuer) = (console.frame(MenuItem::Settings, ""), console.view().config.issuer.clone());
             render(&CreatedPage { frame, name, token: &created.token, issuer })
         }
-        Err(problem) => reject_form(&NewPage { name, days, problem, ..new_page(&console, role, &grants) }),
+        Err(error) => reject_form(&NewPage { name, days, error: Some(error), ..new_page(&console, role, &grants) }),
     })
 }
 

@@ -78,8 +78,8 @@ impl ClaimList {
 
     /// The list after a refused change: the input is kept, with the error beside it.
     pub(super) fn with_error(mut self, edit: &SaveAttempt, error: &ApiError) -> ClaimList {
-        let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
-        let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
+        let is_about_claim = error.field().is_some_and(|field| field.starts_with("claim"));
+        let problem = if is_about_claim { error.problem() } else { &error.message }.to_owned();
         let (name, value) = submitted_claim(&edit.form);
         let own = self.lines.iter_mut().find(|line| line.is_edited_by(&edit.form));
         let line = own.unwrap_or(&mut self.new);

@@ -51,8 +51,28 @@ impl ApiError {
 
     /// The message without the field's name, if the error is about one of these fields.
     pub(in crate::http) fn problem_of(&self, fields: &[&str]) -> Option<&str> {
-        let field = self.reason.field.as_deref().filter(|field| fields.contains(field))?;
-        self.message.strip_prefix(field)?.strip_prefix(": ")
+        self.field().filter(|field| fields.contains(field)).map(|_| self.problem())
+    }
+
+    /// The request field that is invalid, if any.
+    pub(in crate::http) fn field(&self) -> Option<&str> {
+        self.reason.field.as_deref()
+    }
+
+    /// The message without the field's name.
+    pub(in crate::http) fn problem(&self) -> &str {
+        self.reason.strip_field(&self.message)
+    }
+
+    /// Sets the invalid field, and leaves the message unchanged.
+    pub(in crate::http) fn with_field(mut self, field: &str) -> ApiError {
+        self.reason.field = Some(field.to_owned());
+        self
+    }
+
+    /// Adapts an error to a request whose field is `username`. The core calls that field `user`.
+    pub(in crate::http) fn with_username_field(self) -> ApiError {
+        if self.field() == Some("user") { self.with_field("username") } else { self }
     }
 
     pub(in crate::http) fn retryable(self) -> ApiError {

@@ -10,6 +10,7 @@ mod saml_recipes;
 
 use serde_json::{Map, Value};
 use symbolon_api::clients::AppConnection;
+use symbolon_core::fault::Message;
 use symbolon_core::state::{AppProtocol, Client};
 
 pub use self::request::{
@@ -47,6 +48,11 @@ pub trait ProtocolSetup: Sync {
     /// # Errors
     /// An address is missing or cannot be used. Addresses must never be ignored.
     fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String>;
+
+    /// Like [`ProtocolSetup::profile`]. Override it if an error belongs to a field, so that forms show it there.
+    fn build_profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, Message> {
+        Ok(self.profile(app)?)
+    }
 
     /// The formats of the settings, for `--as` and the console's selector. There is at least one. The first is the
     /// default, unless the app's recipe has a format of the same name.

@@ -2,6 +2,7 @@
 //! register the same apps.
 
 use serde_json::{Map, Value, json};
+use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
@@ -29,15 +30,20 @@ impl AppRequest<'_> {
     /// # Errors
     /// The protocol rejects the input, or a required field is missing.
     pub fn profile(self) -> Result<Map<String, Value>, String> {
+        self.build_profile().map_err(|message| message.text)
+    }
+
+    /// Like [`AppRequest::profile`], with the field to which an error belongs.
+    pub(crate) fn build_profile(self) -> Result<Map<String, Value>, Message> {
         let AppRequest { protocol, title, mut app } = self;
         let (Some(setup), Some(selector)) = (setup_for(protocol), protocol.selector()) else { return Ok(app.fields) };
         if matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) {
             app.fields.entry(selector).or_insert(true.into());
         }
         let recipe = app.recipe;
-        let mut profile = setup.profile(app)?;
+        let mut profile = setup.build_profile(app)?;
         if profile.get(selector).is_none_or(|value| value.is_null() || *value == false) {
-            return Err(format!("{selector}: this field is required for this type of app"));
+            return Err(Invalid::new(selector, "this field is required for this type of app").message());
         }
         profile.entry("client_name").or_insert_with(|| json!(title));
         profile.extend(recipe.map(|name| ("recipe".to_owned(), json!({ RECIPE_KEY: name }))));

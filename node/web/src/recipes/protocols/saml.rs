@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 use symbolon_core::apps::saml::{Endpoints, NameIdSource, attribute_mapping, attribute_warnings};
+use symbolon_core::fault::Message;
 use symbolon_core::uri;
 
 use super::saml_recipes::{self, APP_URL_PARAMETER};
@@ -38,10 +39,14 @@ impl ProtocolSetup for SamlSetup {
         parse_metadata(document).map_err(|error| error.message().to_owned())
     }
 
-    fn profile(
+    fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
+        self.build_profile(app).map_err(|message| message.text)
+    }
+
+    fn build_profile(
         &self,
         NewApp { addresses, mut fields, recipe, .. }: NewApp<'_>,
-    ) -> Result<Map<String, Value>, String> {
+    ) -> Result<Map<String, Value>, Message> {
         let recipe = saml_recipes::find(recipe);
         let asks_home = recipe.is_some_and(|recipe| recipe.ask.contains_key(APP_URL_PARAMETER));
         match (addresses.as_slice(), asks_home || fields.contains_key("saml_acs_urls")) {
@@ -50,7 +55,9 @@ impl ProtocolSetup for SamlSetup {
             ([home], true) if !fields.contains_key("client_uri") => {
                 drop(fields.insert("client_uri".into(), json!(home)))
             }
-            (_, true) => return Err("list all assertion consumer service URLs in saml_acs_urls".to_owned()),
+            (_, true) => {
+                return Err(Message::without_id("list all assertion consumer service URLs in saml_acs_urls"));
+            }
         }
         recipe.map_or(Ok(()), |recipe| saml_recipes::add_defaults(recipe, &mut fields))?;
         Ok(fields)

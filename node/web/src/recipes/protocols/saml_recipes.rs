@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
+use symbolon_core::fault::{Invalid, Message};
 
 use crate::recipes::connect::normalize_origin;
 use crate::recipes::{Recipe, RecipeValues, registrations};
@@ -25,19 +26,19 @@ pub(super) fn find(name: Option<&str>) -> Option<&'static Recipe> {
 }
 
 /// Adds the recipe's fields to those that were typed, which take precedence.
-pub(super) fn add_defaults(recipe: &Recipe, fields: &mut Map<String, Value>) -> Result<(), String> {
+pub(super) fn add_defaults(recipe: &Recipe, fields: &mut Map<String, Value>) -> Result<(), Message> {
     let is_set = |name: &str| fields.get(name).is_some_and(|value| !value.is_null());
     // Parameters only serve to determine these two fields.
     let is_complete = is_set("saml_entity_id") && is_set("saml_acs_urls");
     if let Some((name, parameter)) = recipe.ask.iter().find(|(name, _)| !is_complete && !is_set(name)) {
         let example = parameter.example.as_deref().unwrap_or_default();
-        return Err(format!("{name}: this recipe requires a value such as {example}"));
+        return Err(Invalid::new(name.clone(), format!("this recipe requires a value such as {example}")).message());
     }
     let mut home = String::new();
     if let Some(Value::String(typed)) =
         fields.get_mut(APP_URL_PARAMETER).filter(|_| !is_complete && recipe.ask.contains_key(APP_URL_PARAMETER))
     {
-        home = normalize_origin(typed).map_err(|problem| format!("{APP_URL_PARAMETER}: {problem}"))?;
+        home = normalize_origin(typed).map_err(|problem| Invalid::new(APP_URL_PARAMETER, problem).message())?;
         typed.clone_from(&home);
     }
     let profiles = registrations(recipe, &[], &RecipeValues::from([(APP_URL_PARAMETER.to_owned(), home)]))?;

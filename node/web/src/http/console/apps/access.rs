@@ -332,7 +332,7 @@ async fn save_rule(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Respo
     match set_rule(console, &edit, (id, client), &submitted.rule()).await {
         Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
-            let problems = FieldErrors::from_error(&error.message, &FIELDS);
+            let problems = FieldErrors::from_error(&error, &FIELDS);
             reject_form(&AccessPage { said: submitted, ..page(problems) })
         }
     }

@@ -288,7 +288,7 @@ pub(super) fn error_page(
     problem: &str,
 ) -> Response {
     reject_form(&AppPage {
-        problems: FieldErrors::from_error(problem, &[]),
+        problems: FieldErrors::single("", problem),
         ..build_page(console, view, app, segment, "")
     })
 }
@@ -354,18 +354,16 @@ async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<SaveA
     let changed = match app_form.changes(&AppForm::of(client)) {
         Ok(profile) => {
             let question = EditClient { id: id.to_owned(), profile };
-            console.save(&edit, question).await.map_err(|error| error.message)
+            console.save(&edit, question).await.map_err(|error| FieldErrors::from_error(&error, &FIELDS))
         }
-        Err(InvalidMinutes) => {
-            Err(format!("access_token_ttl_s: {}", console.app.text.one_app.wrong_minutes().plain()))
-        }
+        Err(InvalidMinutes) => Err(FieldErrors::single("ttl", console.app.text.one_app.wrong_minutes().plain())),
     };
     match changed {
         Ok((_, receipt)) => console.redirect_done(&format!("/ui/apps/{}", path_segment(id)), "saved", &receipt),
-        Err(message) => {
+        Err(problems) => {
             let segment = path_segment(id);
             let page = build_page(console, view, (id, client), &segment, "");
-            let (scopes, problems) = (scope_choices(view, &app_form), FieldErrors::from_error(&message, &FIELDS));
+            let scopes = scope_choices(view, &app_form);
             reject_form(&AppPage { said: app_form, scopes, problems, basis: edit.basis.clone(), ..page })
         }
     }
@@ -386,7 +384,7 @@ async fn edit_protocol_fields(
             let question = EditClient { id: id.to_owned(), profile: profile.into() };
             match console.save(edit, question).await {
                 Ok((_, receipt)) => return console.redirect_done(&format!("/ui/apps/{segment}"), "saved", &receipt),
-                Err(error) => fields.field_errors(&error.message),
+                Err(error) => fields.field_errors(&error),
             }
         }
         Err(problems) => problems.translated(&console.app.text),

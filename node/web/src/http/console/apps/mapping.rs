@@ -240,9 +240,8 @@ async fn save(console: &Console, id: &str, name: &str, edit: Arc<SaveAttempt>) -
                 let shown = FIELDS.into_iter().filter(|field| before.source.accepts(field)).chain(["targets"]);
                 let mut fields = Vec::from_iter(shown.map(|field| (field, field)));
                 fields.push(("claim_mappings", ""));
-                let message =
-                    error.message.strip_prefix(&format!("claim_mappings.{name}.")).unwrap_or(&error.message);
-                FieldErrors::from_error(message, &fields).translated(&console.app.text)
+                FieldErrors::from_nested_error(&error, &format!("claim_mappings.{name}."), &fields)
+                    .translated(&console.app.text)
             }
         }
     };

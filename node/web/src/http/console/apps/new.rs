@@ -124,14 +124,18 @@ impl FieldErrors {
         self.0.insert(field.into(), problem.to_string());
     }
 
-    /// Assigns an error to the field that its message names first, if that is one of `fields`.
-    pub(super) fn from_error(message: &str, fields: &[(&str, &str)]) -> FieldErrors {
-        let named = message.split_once(": ").and_then(|(name, problem)| {
-            let name = name.split(['[', '.']).next().unwrap_or(name);
-            let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
-            Some(((*field).to_owned(), problem.to_owned()))
-        });
-        FieldErrors(BTreeMap::from([named.unwrap_or_else(|| (String::new(), message.to_owned()))]))
+    /// Assigns an error to a form field. `fields` pairs the request's fields with those of the form.
+    pub(super) fn from_error(error: &ApiError, fields: &[(&str, &str)]) -> FieldErrors {
+        FieldErrors::from_nested_error(error, "", fields)
+    }
+
+    /// Like [`FieldErrors::from_error`], for a form that edits the fields whose paths begin with `parent`.
+    pub(super) fn from_nested_error(error: &ApiError, parent: &str, fields: &[(&str, &str)]) -> FieldErrors {
+        let name = error.field().and_then(|path| path.strip_prefix(parent).unwrap_or(path).split(['[', '.']).next());
+        match fields.iter().find(|(known, _)| Some(*known) == name) {
+            Some((_, field)) => FieldErrors::single(field, error.problem()),
+            None => FieldErrors::single("", error.message.strip_prefix(parent).unwrap_or(&error.message)),
+        }
     }
 }
 
@@ -251,7 +255,7 @@ async fn register_from_recipe(
     let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
-    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::from_error(&problem, &[]))?;
+    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::single("", problem))?;
     let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
     // A recipe with several clients is registered whole, or not at all.
     check_ids_unused(console, &ids)?;
@@ -335,7 +339,7 @@ async fn make_group(
 ) -> Result<Option<Receipt>, FieldErrors> {
     let exists = console.view().get::<Group>(group).is_some();
     let result = console.apply_change(EditGroup { name: group.to_owned(), fields }, wait).await;
-    let (_, receipt) = result.map_err(|error| FieldErrors::from_error(&error.message, &[]))?;
+    let (_, receipt) = result.map_err(|error| FieldErrors::single("", error.message))?;
     Ok((!exists).then_some(receipt))
 }
 
@@ -452,7 +456,7 @@ async fn register_client(
     wait: &WaitParams,
 ) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
     let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
-    create(console, id, profile, wait).await.map_err(|message| FieldErrors::from_error(&message, &fields))
+    create(console, id, profile, wait).await.map_err(|error| FieldErrors::from_error(&error, &fields))
 }
 
 /// Registers a client in the same way as `POST /api/admin/clients`.
@@ -461,7 +465,7 @@ pub(super) async fn create(
     id: &str,
     mut profile: Map<String, Value>,
     wait: &WaitParams,
-) -> Result<(Option<Zeroizing<String>>, Receipt), String> {
+) -> Result<(Option<Zeroizing<String>>, Receipt), ApiError> {
     profile.insert("client_id".into(), json!(id));
     let mut profile = Value::Object(profile);
     let question =
@@ -470,6 +474,6 @@ pub(super) async fn create(
         Ok(question) => console.apply_change(question, wait).await,
         Err(error) => Err(error),
     };
-    let (NewClientCredentials { secret, .. }, receipt) = result.map_err(|error| error.message)?;
+    let (NewClientCredentials { secret, .. }, receipt) = result?;
     Ok((secret, receipt))
 }

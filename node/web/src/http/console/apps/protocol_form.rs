@@ -10,6 +10,7 @@ use symbolon_server_base::config::decode_text;
 
 use super::access::split_group_names;
 use super::new::FieldErrors;
+use crate::http::ApiError;
 use crate::http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
 use crate::http::middleware::read::FormFields;
 use crate::i18n::{SafeHtml, Texts};
@@ -173,11 +174,11 @@ impl ProtocolForm {
         self.inputs.iter().map(|input| input.name)
     }
 
-    /// Assigns an error to the field that its message names.
-    pub(super) fn field_errors(&self, message: &str) -> FieldErrors {
+    /// Assigns an error to its field.
+    pub(super) fn field_errors(&self, error: &ApiError) -> FieldErrors {
         let own = self.field_names().map(|name| (name, name));
         let common = [("client_name", "name"), ("client_id", "name")];
-        FieldErrors::from_error(message, &Vec::from_iter(own.chain(common)))
+        FieldErrors::from_error(error, &Vec::from_iter(own.chain(common)))
     }
 
     /// The fields as HTML.

@@ -5,6 +5,7 @@ use axum::body::Bytes;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value};
+use symbolon_core::fault::Message;
 use symbolon_core::state::AppProtocol;
 
 use super::new::{
@@ -178,11 +179,11 @@ async fn add_app(
     }
     let profile =
         build_profile(choice, (&id, title), typed.into_iter().chain(access_rule_fields(console, form)).collect());
-    let profile = profile.map_err(|message| fields.field_errors(&message))?;
+    let profile = profile.map_err(|message| fields.field_errors(&ApiError::with_message(400, "invalid", message)))?;
     check_ids_unused(console, std::slice::from_ref(&id))?;
     let wait = WaitParams::from_form(form.get("wait"));
     let (secret, receipt) =
-        create(console, &id, profile, &wait).await.map_err(|message| fields.field_errors(&message))?;
+        create(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;
     let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
@@ -194,8 +195,8 @@ fn build_profile(
     choice: &ProtocolChoice,
     (id, title): (&str, &str),
     mut fields: Map<String, Value>,
-) -> Result<Map<String, Value>, String> {
+) -> Result<Map<String, Value>, Message> {
     let addresses = fields.remove("origins").and_then(|all| serde_json::from_value(all).ok()).unwrap_or_default();
     let app = NewApp { id, recipe: choice.recipe.as_ref().map(|recipe| recipe.name), addresses, fields };
-    AppRequest { protocol: choice.protocol, title, app }.profile()
+    AppRequest { protocol: choice.protocol, title, app }.build_profile()
 }

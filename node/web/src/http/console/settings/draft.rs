@@ -121,7 +121,7 @@ impl Draft {
         self.values.clone().into_iter().chain(secrets).collect()
     }
 
-    /// Assigns an error to the field that its message begins with.
+    /// Assigns an error to its field.
     pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: &ApiError) {
         let specs = form.field_specs();
         let field_of = |key: &str| match key {
@@ -130,7 +130,7 @@ impl Draft {
             "name" if form.is_new => Some("name"),
             key => specs.iter().map(|spec| spec.key).find(|known| *known == key),
         };
-        let located = error.message.split_once(": ").and_then(|(key, problem)| Some((field_of(key)?, problem)));
+        let located = error.field().and_then(field_of).map(|field| (field, error.problem()));
         let (field, problem) = located.unwrap_or(("", &error.message));
         let (field, problem) = if error.error == "same_users_required" {
             self.same_users = Some(false);

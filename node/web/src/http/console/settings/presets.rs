@@ -25,7 +25,7 @@ pub(super) fn preset_values(preset: &Preset, query: &str) -> Result<BTreeMap<Str
 pub(super) fn cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<PresetCard<'a>> {
     let card = |preset: &'static Preset| {
         let query = Some(query).filter(|query| query_param(query, "preset").as_deref() == Some(preset.name));
-        let problem = query.and_then(|query| preset_values(preset, query).err()).unwrap_or_default();
+        let invalid = preset.parameter.filter(|_| query.is_some_and(|query| preset_values(preset, query).is_err()));
         let label = match preset.parameter.map(|parameter| parameter.name) {
             Some("tenant") => text.settings_provider.tenant(),
             Some("organization") => text.settings_provider.organization(),
@@ -35,10 +35,7 @@ pub(super) fn cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<Pres
             preset,
             label,
             value: query.and_then(|query| query_param(query, "parameter")).unwrap_or_default(),
-            problem: problem
-                .split_once(": ")
-                .map(|(_, problem)| text.localize_text(problem).into_owned())
-                .unwrap_or_default(),
+            problem: invalid.map(|parameter| text.localize_text(parameter.problem).into_owned()).unwrap_or_default(),
         }
     };
     PRESETS.iter().filter(|preset| preset.section == section).map(card).collect()

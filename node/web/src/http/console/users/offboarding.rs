@@ -18,6 +18,7 @@ use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, browser_zone};
 use super::actions::{last_administrator_warning, sign_out_effects};
 use super::{display_name, user_not_found, user_page_path, user_path};
+use crate::http::ApiError;
 use crate::http::account::time_element;
 use crate::http::admin::Admin;
 use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
@@ -150,30 +151,24 @@ async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<SaveAttempt>
     let (admin, wait) = (Admin::from_session(&console.session), WaitParams::default().or_brief());
     let typed = edit.form.get("at").unwrap_or_default();
     let postpones = |at: Wall| edit.view.offboarding_schedule(user).is_some_and(|pending| pending.at < at);
+    let describe = |error: ApiError| error.problem_of(&["at", "user"]).unwrap_or(&error.message).to_owned();
     let saved = if edit.form.get("when") == Some("now") && typed.is_empty() {
         let request = OffboardUser { name, by: by.to_string() };
-        console.save_with(&edit, admin, request, &wait).await.map_err(|error| error.message)
+        console.save_with(&edit, admin, request, &wait).await.map_err(describe)
     } else if let Some(at) = zone.parse_local(typed) {
         if edit.view.has_role(user) && postpones(at) {
             console.require_recent_sign_in()?;
         }
-        console
-            .save_with(&edit, admin, ScheduleOffboarding { name, at, by }, &wait)
-            .await
-            .map_err(|error| error.message)
+        console.save_with(&edit, admin, ScheduleOffboarding { name, at, by }, &wait).await.map_err(describe)
     } else {
         Err(console.app.text.offboarding.invalid_time().plain())
     };
     Ok(match saved {
         Ok(((), receipt)) => console.redirect_done(&user_page_path(user), "saved", &receipt),
-        Err(message) => {
-            let problem =
-                message.strip_prefix("at: ").or(message.strip_prefix("user: ")).unwrap_or(&message).to_owned();
-            reject_form(&OffboardPage {
-                typed: typed.to_owned(),
-                problem,
-                ..build_page(console, &edit.view, user, zone)?
-            })
-        }
+        Err(problem) => reject_form(&OffboardPage {
+            typed: typed.to_owned(),
+            problem,
+            ..build_page(console, &edit.view, user, zone)?
+        }),
     })
 }
