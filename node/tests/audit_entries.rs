@@ -113,3 +113,14 @@ async fn change_of_the_retention_records_the_default() {
         assert!(change["old"] == old && change["new"] == new, "{log}");
     }
 }
+
+#[tokio::test]
+async fn refused_authorization_records_its_message_id_but_no_possible_secret() {
+    let (world, secret) = (world().await, "s3cret".repeat(8));
+    for (id, is_shown) in [("typo", true), (secret.as_str(), false)] {
+        world.get(&format!("/authorize?client_id={id}")).await.expect(400);
+        let entry = latest(&world, "authorize").await;
+        assert_eq!(entry["details"]["message"]["id"], "client_id_not_registered");
+        assert_eq!(entry.to_string().contains(id), is_shown, "{entry}");
+    }
+}

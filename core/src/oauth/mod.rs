@@ -47,8 +47,8 @@ pub use authorize::AccessDenied as Turned;
 pub(crate) use authorize::SamlHandover;
 pub(crate) use authorize::site_sign_in_url;
 pub use authorize::{
-    AccessDenied, App, Authorization, Authorize, ConfirmSignIn, ConsentPrompt, GrantConsent, McpConsent,
-    NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, pkce_challenge,
+    AccessDenied, App, Authorization, Authorize, AuthorizeWithReason, ConfirmSignIn, ConsentPrompt, GrantConsent,
+    McpConsent, NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, pkce_challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use certificate::ClientCertificate;

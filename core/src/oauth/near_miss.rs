@@ -30,35 +30,42 @@ pub(crate) enum NearMiss {
 /// An error message, followed by the description of an `Option<NearMiss>`. It is a macro because many errors carry a
 /// `&'static str`.
 macro_rules! explained {
-    ($message:literal, $near_miss:expr) => {{
+    ($message:literal, $near_miss:expr) => {
+        explained!($message, ": ", $near_miss)
+    };
+    ($message:literal, $join:literal, $near_miss:expr) => {{
         use $crate::oauth::near_miss::NearMiss::*;
         match $near_miss {
             None => $message,
             Some(Whitespace) => {
-                concat!($message, ": ", "it differs from the expected URL only by whitespace or invisible characters")
+                concat!(
+                    $message,
+                    $join,
+                    "it differs from the expected URL only by whitespace or invisible characters"
+                )
             }
             Some(TrailingSlash) => {
-                concat!($message, ": ", "it differs from the expected URL only by a trailing slash")
+                concat!($message, $join, "it differs from the expected URL only by a trailing slash")
             }
             Some(PercentEncoding) => {
-                concat!($message, ": ", "it differs from the expected URL only in percent-encoding")
+                concat!($message, $join, "it differs from the expected URL only in percent-encoding")
             }
-            Some(Case) => concat!($message, ": ", "it differs from the expected URL only in letter case"),
+            Some(Case) => concat!($message, $join, "it differs from the expected URL only in letter case"),
             Some(DefaultPort) => {
-                concat!($message, ": ", "it differs from the expected URL only by an explicit default port")
+                concat!($message, $join, "it differs from the expected URL only by an explicit default port")
             }
-            Some(Spelling) => concat!($message, ": ", "it is equivalent to the expected URL but not identical"),
+            Some(Spelling) => concat!($message, $join, "it is equivalent to the expected URL but not identical"),
             Some(Punycode) => {
-                concat!($message, ": ", "it differs from the expected URL only in the Punycode encoding of the host")
+                concat!($message, $join, "it differs from the expected URL only in the Punycode encoding of the host")
             }
             Some(Loopback) => {
-                concat!($message, ": ", "it differs from the expected URL only in the name of the loopback host")
+                concat!($message, $join, "it differs from the expected URL only in the name of the loopback host")
             }
             Some(Scheme) => {
-                concat!($message, ": ", "it differs from the expected URL only in the scheme (http or https)")
+                concat!($message, $join, "it differs from the expected URL only in the scheme (http or https)")
             }
-            Some(Port) => concat!($message, ": ", "it differs from the expected URL only in the port"),
-            Some(Query) => concat!($message, ": ", "it differs from the expected URL only in the query or fragment"),
+            Some(Port) => concat!($message, $join, "it differs from the expected URL only in the port"),
+            Some(Query) => concat!($message, $join, "it differs from the expected URL only in the query or fragment"),
         }
     }};
 }

@@ -225,7 +225,7 @@ pub(super) fn invalid_request_page(
     received: &str,
 ) -> Box<Authorization> {
     let (app, received) = (client.map(|client| client.name.clone()), received.chars().take(EXCERPT_CHARS).collect());
-    Box::new(Authorization::Broken { app, problem, received })
+    Box::new(Authorization::Broken { app, problem, received, reason: None })
 }
 
 /// Another node may have changed the app a moment ago.

@@ -20,6 +20,7 @@ pub use progress::ConfirmSignIn;
 pub use pushed::{ParResponse, PushRequest};
 pub use reauthentication::NeedsFreshSignIn;
 pub use redirect::App;
+pub use refusal::AuthorizeWithReason;
 pub(crate) use saml_handover::SamlHandover;
 pub(crate) use site::site_sign_in_url;
 
@@ -37,6 +38,7 @@ use self::redirect::Redirect;
 use super::grants::{CodePayload, SignIn};
 use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
+use crate::fault::Message;
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{Mutant, enforce};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, Context, EarlyExit, Outcome, Question, Work};
@@ -101,6 +103,8 @@ pub enum Authorization {
         problem: &'static str,
         /// What was received.
         received: String,
+        /// The message for operators, if it is more detailed than `problem`.
+        reason: Option<Box<Message>>,
     },
     /// This node is temporarily unable to handle the request.
     NotNow(&'static str),
@@ -158,13 +162,18 @@ impl Question for Authorize {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Authorization> {
-        self.read(on).unwrap_or_else(|stop| stop.into_outcome(|answer| *answer))
+        self.read(on, &mut None).unwrap_or_else(|stop| stop.into_outcome(|answer| *answer))
     }
 }
 
 impl Authorize {
     /// Reads the request, and answers it. The answer in a [`EarlyExit`] never redirects the browser to an app.
-    fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, EarlyExit<Box<Authorization>>> {
+    /// A parameter's error is also stored in `reason`, because a redirect cannot carry its message ID.
+    fn read(
+        &self,
+        on: &Context<'_>,
+        reason: &mut Option<Message>,
+    ) -> Result<Outcome<Authorization>, EarlyExit<Box<Authorization>>> {
         if site::is_site_request(&self.query) {
             return site::authorize(on, &self.query, self.cookie.clone());
         }
@@ -184,6 +193,7 @@ impl Authorize {
         let params = match AuthorizationParams::read(on, &raw, &redirect) {
             Ok(params) => params,
             Err(fault) => {
+                *reason = Some(fault.message());
                 return Ok(Outcome::answer(redirect.respond_with_error(on, fault.error, &fault.description)));
             }
         };
@@ -363,8 +373,19 @@ fn issuer_may_arbitrate(view: &View) -> bool {
 }
 
 fn error_page(app: Option<&str>, problem: &'static str, received: &str) -> Box<Authorization> {
-    let (app, received) = (app.map(str::to_owned), received.chars().take(300).collect());
-    Box::new(Authorization::Broken { app, problem, received })
+    error_page_with_reason(app, problem, received, |_| None)
+}
+
+/// Like [`error_page`]. `explain` creates the message for operators from the truncated value.
+fn error_page_with_reason(
+    app: Option<&str>,
+    problem: &'static str,
+    received: &str,
+    explain: impl FnOnce(&str) -> Option<Message>,
+) -> Box<Authorization> {
+    let received: String = received.chars().take(300).collect();
+    let reason = explain(&received).map(Box::new);
+    Box::new(Authorization::Broken { app: app.map(str::to_owned), problem, received, reason })
 }
 
 pub(super) fn hash(text: &str) -> [u8; 32] {

@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 
 use super::pushed::{RawParams, SIGNATURE_REQUIRED};
 use super::redirect::Redirect;
+use crate::fault::Message;
 use crate::oauth::claims::{OFFLINE_ACCESS, allows_standard_scope};
 use crate::oauth::grants::{RequestedClaims, find_target};
 use crate::oauth::keycloak::scopes;
@@ -187,14 +188,23 @@ fn parse_code_challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Resul
     if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && is_optional {
         return Ok(None);
     }
+    let reject = |message| Err(OAuthError::with_message(OAuthError::invalid_request, message));
     let challenge = form.get("code_challenge").and_then(jwt::decode_exact);
     match challenge.filter(|_| form.get("code_challenge_method") == Some("S256")) {
         Some(challenge) => Ok(Some(challenge)),
-        None if client.has_private_credentials() && client.fapi2 != Some(true) && !is_for_mcp => invalid_request(
-            "PKCE is required: send code_challenge with code_challenge_method=S256, \
-             or set pkce_optional=true on the client",
-        ),
-        None => invalid_request("PKCE is required: send code_challenge with code_challenge_method=S256"),
+        None if client.has_private_credentials() && client.fapi2 != Some(true) && !is_for_mcp => {
+            reject(Message::new(
+                "pkce_required_unless_optional",
+                "PKCE is required: send code_challenge with code_challenge_method=S256, \
+                 or set pkce_optional=true on the client",
+                &[],
+            ))
+        }
+        None => reject(Message::new(
+            "pkce_required",
+            "PKCE is required: send code_challenge with code_challenge_method=S256",
+            &[],
+        )),
     }
 }
 

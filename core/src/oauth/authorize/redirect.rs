@@ -4,8 +4,9 @@ use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
-use super::{Authorization, error_page};
+use super::{Authorization, error_page, error_page_with_reason};
 use crate::crypto::JwsAlgorithm;
+use crate::fault::Message;
 use crate::oauth::Form;
 use crate::oauth::client::NOT_OAUTH;
 use crate::oauth::keycloak::wildcard;
@@ -19,11 +20,10 @@ use crate::uri;
 const SIGNED_TTL_S: u64 = 300;
 
 /// Why a browser is not redirected, in words that operators search for.
-pub(super) const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
-pub(super) const UNKNOWN_REDIRECT_URI: &str = "the redirect URI is not registered for this client";
+const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
 
 /// The heading of an error that is shown to the user because the client's redirect URI is not trusted.
-pub(super) const UNVERIFIED_REFUSED: &str = "the request of an unverified MCP client was refused";
+const UNVERIFIED_REFUSED: &str = "the request of an unverified MCP client was refused";
 
 /// The details of an app that the server's pages display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl<'a> Redirect<'a> {
             return Redirect::for_unstored_client(on, form, id, kind);
         }
         let Some(client) = on.state.get::<Client>(id) else {
-            let answer = error_page(None, UNKNOWN_CLIENT, id);
+            let answer = reject_unknown_client(id);
             return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer));
         };
         let app = Some(client.name.as_str());
@@ -94,11 +94,7 @@ impl<'a> Redirect<'a> {
             (None, _) => return Err(error_page(app, "the redirect_uri parameter is missing", "").into()),
             (Some(requested), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
-                let problem = explained!(
-                    "the redirect URI is not registered for this client",
-                    near_miss(client, &client.redirect_uris, requested)
-                );
-                let answer = error_page(app, problem, requested);
+                let answer = reject_redirect_uri(app, requested, near_miss(client, &client.redirect_uris, requested));
                 return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer));
             }
         };
@@ -120,7 +116,7 @@ impl<'a> Redirect<'a> {
         let client = McpClient::find(on, kind, id, lists_address);
         let client = client.map_err(|stop| stop.map(|problem| error_page(None, problem, id)))?;
         if !lists_address(&client) {
-            return Err(error_page(None, UNKNOWN_REDIRECT_URI, address).into());
+            return Err(reject_redirect_uri(None, address, None).into());
         }
         Ok(Redirect {
             key: mcp_client_key(id).into(),
@@ -192,7 +188,8 @@ impl<'a> Redirect<'a> {
 
     pub fn respond_with_error(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
         if !self.returns_errors {
-            return *error_page(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"));
+            let explain = |error: &str| Some(Message::without_id(error));
+            return *error_page_with_reason(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"), explain);
         }
         self.respond(on, &[("error", error), ("error_description", description)])
     }
@@ -232,6 +229,32 @@ impl Redirect<'_> {
         claims.insert("exp".into(), (on.now.wall.seconds() + SIGNED_TTL_S).into());
         Some(on.state.jws_signer(JwsAlgorithm::Es256)?.build_jwt("JWT", &claims).sign())
     }
+}
+
+/// The error page for a client ID that is not registered.
+pub(super) fn reject_unknown_client(id: &str) -> Box<Authorization> {
+    error_page_with_reason(None, UNKNOWN_CLIENT, id, |id| Some(Authorization::describe_unknown_client(id)))
+}
+
+/// The error page for a redirect URI that is not registered, with the remedy for operators.
+fn reject_redirect_uri(app: Option<&str>, uri: &str, near_miss: Option<NearMiss>) -> Box<Authorization> {
+    let problem = explained!("the redirect URI is not registered for this client", near_miss);
+    error_page_with_reason(app, problem, uri, |uri| {
+        let (quoted, difference) = (format!("{uri:?}"), explained!("", "", near_miss));
+        Some(match near_miss {
+            None => Message::new(
+                "redirect_uri_register_hint",
+                "{problem}: {received}; if the URI belongs to the client, add it to redirect_uris",
+                &[&problem, &quoted],
+            ),
+            Some(_) => Message::new(
+                "redirect_uri_near_miss",
+                "the redirect URI is not registered for this client: {received}; {problem}, so correct it in the \
+                 app or add it to redirect_uris",
+                &[&quoted, &difference],
+            ),
+        })
+    })
 }
 
 /// Whether a redirect URI matches a registered one. The comparison is exact, except for wildcards if the client

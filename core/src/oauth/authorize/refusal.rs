@@ -4,9 +4,10 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
-use super::redirect::{UNKNOWN_CLIENT, UNKNOWN_REDIRECT_URI, UNVERIFIED_REFUSED};
 use super::{Authorization, Authorize};
+use crate::fault::Message;
 use crate::oauth::{Form, mcp};
+use crate::request::{Context, Outcome, Question};
 use crate::uri;
 
 /// Errors that result from the user's choice or the need for interaction, rather than from an invalid request.
@@ -14,31 +15,50 @@ const INTERACTION_ERRORS: [&str; 4] = ["access_denied", "login_required", "conse
 /// The maximum length of a client ID in a log entry.
 const MAX_CLIENT_CHARS: usize = 80;
 
+/// Like [`Authorize`], and also returns the message for operators if the request is refused as invalid.
+pub struct AuthorizeWithReason(pub Authorize);
+
+impl Question for AuthorizeWithReason {
+    type Answer = (Authorization, Option<Message>);
+
+    const NAME: &'static str = Authorize::NAME;
+
+    fn subject(&self) -> String {
+        self.0.subject()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        let mut carried = None;
+        let outcome = self.0.read(on, &mut carried).unwrap_or_else(|stop| stop.into_outcome(|answer| *answer));
+        outcome.map(|answer| {
+            let reason = answer.refusal_message().map(|from_response| carried.unwrap_or(from_response));
+            (answer, reason)
+        })
+    }
+}
+
 impl Authorization {
+    /// The message for operators about a client ID that is not registered.
+    pub fn describe_unknown_client(id: &str) -> Message {
+        Message::new("client_id_not_registered", "client_id does not match a registered client: {name:?}", &[&id])
+    }
+
     /// Describes what is wrong with the request and, if possible, which client field fixes it. `None` if the request
     /// was not refused as invalid.
     pub fn describe_refusal(&self) -> Option<String> {
+        self.refusal_message().map(|message| message.text)
+    }
+
+    fn refusal_message(&self) -> Option<Message> {
         match self {
             Authorization::Back(address) => response_error(&Form::read(uri::query(address)?.as_bytes()).ok()?),
             Authorization::Post { fields, .. } => {
                 let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
                 response_error(&Form::read(Form::write(fields).as_bytes()).ok()?)
             }
-            Authorization::Broken { problem, received, .. } => Some(match *problem {
-                UNKNOWN_REDIRECT_URI => {
-                    format!("{problem}: {received:?}; if the URI belongs to the client, add it to redirect_uris")
-                }
-                UNKNOWN_CLIENT => format!("{problem}: {received:?}"),
-                UNVERIFIED_REFUSED => received.clone(),
-                _ => match problem.strip_prefix(UNKNOWN_REDIRECT_URI).and_then(|rest| rest.strip_prefix(": ")) {
-                    Some(difference) => format!(
-                        "the redirect URI is not registered for this client: {received:?}; {difference}, so correct \
-                         it in the app or add it to redirect_uris"
-                    ),
-                    // Other values may contain personal data, so they are omitted.
-                    None => (*problem).to_owned(),
-                },
-            }),
+            Authorization::Broken { reason: Some(reason), .. } => Some(Message::clone(reason)),
+            // The received value may contain personal data, so it is omitted.
+            Authorization::Broken { problem, .. } => Some(Message::without_id(problem)),
             Authorization::SignIn { .. } | Authorization::Consent(_) | Authorization::NotNow(_) => None,
             // Nothing is wrong with the request.
             Authorization::Barred(_) => None,
@@ -55,7 +75,7 @@ impl Authorize {
 }
 
 /// Extracts the error from an authorization response, which may be a signed JWT.
-fn response_error(form: &Form) -> Option<String> {
+fn response_error(form: &Form) -> Option<Message> {
     let signed = form.get("response").and_then(|token| URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok());
     let signed: Option<Value> = signed.and_then(|claims| serde_json::from_slice(&claims).ok());
     let param = |name: &str| match &signed {
@@ -63,5 +83,5 @@ fn response_error(form: &Form) -> Option<String> {
         None => form.get(name),
     };
     let error = param("error").filter(|error| !INTERACTION_ERRORS.contains(error))?;
-    Some(format!("{error}: {}", param("error_description").unwrap_or_default()))
+    Some(format!("{error}: {}", param("error_description").unwrap_or_default()).into())
 }

@@ -3,7 +3,7 @@
 
 use zeroize::Zeroizing;
 
-use super::redirect::UNKNOWN_CLIENT;
+use super::redirect::reject_unknown_client;
 use super::{AccessDenied, App, Authorization, error_page};
 use crate::login::{OpenSession, Session, SessionFault, SiteBinding, SiteSession};
 use crate::oauth::Form;
@@ -52,7 +52,7 @@ pub(super) fn authorize(
     let state = form.get("state").filter(|state| state.len() == STATE_CHARS).ok_or_else(malformed)?;
     let missing = |answer| EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer);
     let client = on.state.app_using(AppProtocol::ForwardAuth, id);
-    let client = client.ok_or_else(|| missing(error_page(None, UNKNOWN_CLIENT, id)))?;
+    let client = client.ok_or_else(|| missing(reject_unknown_client(id)))?;
     if on.state.app_at_site(&site) != Ok(id) {
         return Err(missing(error_page(
             Some(&client.name),

@@ -8,7 +8,7 @@ use symbolon_api::audit::AuditLog;
 use symbolon_core::admin::API_TOKEN_PREFIX;
 use symbolon_core::fault::Message;
 use symbolon_core::login::{Session, audit_client_id};
-use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
+use symbolon_core::oauth::{Authorization, Authorize, AuthorizeWithReason, CheckLogoutRedirect, RejectedRedirect};
 use symbolon_core::request::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::{AuditEntry, truncate_text};
@@ -250,24 +250,22 @@ impl App {
         question: Authorize,
     ) -> Result<(Authorization, Receipt), Unavailable> {
         let (actor, client) = (Actor::Anonymous(address.to_string()), question.subject());
-        let answered = self.execute(actor.clone(), question, None).await?;
-        if let Authorization::Barred(denial) = &answered.0 {
+        let ((answer, reason), receipt) = self.execute(actor.clone(), AuthorizeWithReason(question), None).await?;
+        if let Authorization::Barred(denial) = &answer {
             let user = Actor::User(denial.user.clone());
             self.audit_refusal(&user, Authorize::NAME, denial.app.id.clone(), denial.why.name());
         }
-        if let Some(why) = answered.0.describe_refusal()
+        if let Some(why) = reason
             && let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick)
         {
             let (sent, client) = (&client, audit_client_id(&self.handle.view(), &client));
-            let why = match why.split_once(": ").filter(|_| client != *sent) {
-                // The details of this refusal repeat the unknown ID.
-                Some((problem, _)) => format!("{problem}: {client:?}"),
-                None => why,
-            };
-            tracing::warn!(client, why, left_out, "rejected an authorization request");
-            self.write_refusal(left_out, &actor, Authorize::NAME, client, &Message::without_id(&why));
+            // An unknown ID may be a secret in the wrong field, so the message must not repeat what was redacted.
+            let repeats_id = why.id == Some("client_id_not_registered") && client != *sent;
+            let why = if repeats_id { Authorization::describe_unknown_client(&client) } else { why };
+            tracing::warn!(client, why = why.text, left_out, "rejected an authorization request");
+            self.write_refusal(left_out, &actor, Authorize::NAME, client, &why);
         }
-        Ok(answered)
+        Ok((answer, receipt))
     }
 }
 

@@ -153,6 +153,7 @@ async fn authorize_by_form(app: PageContext, request: Request) -> Response {
                 app: None,
                 problem: "the request body is not a valid form",
                 received: String::new(),
+                reason: None,
             },
         ),
     }

@@ -26,7 +26,7 @@ struct ProblemPage<'a> {
 
 /// The error page for an authorization request without a redirect URI that can be trusted (RFC 6749, section 4.1.2.1).
 pub(in crate::http) fn invalid_request_page(app: &PageContext, answer: &Authorization) -> Response {
-    let Authorization::Broken { app: name, problem, received } = answer else {
+    let Authorization::Broken { app: name, problem, received, .. } = answer else {
         return unavailable_page(app, "this node is not ready");
     };
     let text = &app.text.problem;

@@ -168,7 +168,12 @@ impl SignOnRequest {
 
     fn reject(&self, error: ParseError) -> Response {
         let app = self.app.handle.view().get::<Client>(&self.id).map(|client| client.name.clone());
-        self.authorization_page(&Authorization::Broken { app, problem: error.message(), received: String::new() })
+        self.authorization_page(&Authorization::Broken {
+            app,
+            problem: error.message(),
+            received: String::new(),
+            reason: None,
+        })
     }
 
     fn record_denial(&self, user: &str, why: &str) {

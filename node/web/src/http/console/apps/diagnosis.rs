@@ -59,9 +59,11 @@ impl FailureCause {
         let (record, first_clause) = identify_refusal(line);
         let id = first_clause.filter(|id| matches!(*id, "redirect_uri_not_registered" | "redirect_uri_mismatch"));
         match (split_error_code(reason).0, id.or(record["id"].as_str()).unwrap_or_default()) {
-            (_, "post_logout_redirect_uri_not_registered") => FailureCause::PostLogoutUri(extract_url(reason)),
+            (_, "post_logout_redirect_uri_not_registered") => {
+                FailureCause::PostLogoutUri(extract_url(&record, reason))
+            }
             (_, "redirect_uri_not_registered" | "redirect_uri_register_hint" | "redirect_uri_near_miss") => {
-                FailureCause::RedirectUri(extract_url(reason))
+                FailureCause::RedirectUri(extract_url(&record, reason))
             }
             (_, "redirect_uri_parameter_missing") => FailureCause::NoRedirectUri,
             (_, "field_missing") if record["args"]["name"] == "redirect_uri" => FailureCause::NoRedirectUri,
@@ -186,8 +188,9 @@ fn expected_host<'a>(client: &'a Client, address: &str) -> Option<&'a str> {
 }
 
 /// The address in a refusal. One that was cut off or has unusual characters is left out.
-fn extract_url(reason: &str) -> Option<String> {
-    let (_, rest) = reason.split_once(": \"")?;
+fn extract_url(record: &Value, reason: &str) -> Option<String> {
+    // A truncated entry has only its text, in which the address is the first quoted value.
+    let (_, rest) = record["args"]["received"].as_str().unwrap_or(reason).split_once('"')?;
     let (address, _) = rest.split_once('"')?;
     let is_whole = !address.contains('\\') && address.chars().count() < MAX_ADDRESS_CHARS;
     (is_whole && !address.is_empty()).then(|| address.to_owned())
