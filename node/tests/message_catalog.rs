@@ -246,3 +246,21 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
         assert!(!page.contains("wording of another version"), "{page}");
     }
 }
+
+#[tokio::test]
+async fn import_reports_and_plans_carry_message_ids() {
+    let world = TestNode::plain().await;
+    world.login("alice", "alice123").await.expect(200);
+    let import = json!({ "options": { "source": "csv" }, "records": { "users": [{ "name": "bob" }] } });
+    let rows = json!({ "rows": [{ "name": "bob", "profile": { "email": 7 } }] });
+    let objects =
+        json!({ "name": "main", "objects": [{ "kind": "user", "name": "eva", "fields": { "groups": ["absent"] } }] });
+    for (route, body, pointer, expected) in [
+        ("import", import, "/errors/0/reason/id", "import_name_taken"),
+        ("bulk", rows, "/rows/0/reason/field", "email"),
+        ("configuration", objects, "/problems/0/reason/args/what", "group"),
+    ] {
+        let plan = world.json("POST", &format!("/api/admin/{route}/plan"), Some(body)).await.expect(200).json();
+        assert_eq!(plan.pointer(pointer), Some(&json!(expected)), "{plan}");
+    }
+}

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
+use crate::error::ErrorReason;
+
 /// The orders in which the console and the CLI list users.
 pub const SORT_ORDERS: [&str; 4] = ["username", "name", "oldest-sign-in", "latest-sign-in"];
 /// How long a client waits before it repeats an invitation that the mail server deferred.
@@ -182,6 +184,9 @@ pub struct BulkResult {
     pub outcome: String,
     /// The reason for the outcome. It can be empty.
     pub detail: String,
+    /// The ID, arguments and field of `detail`, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<ErrorReason>,
     /// The invitation link, if it cannot be emailed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
@@ -191,7 +196,7 @@ pub struct BulkResult {
 impl BulkResult {
     /// A result without a link.
     pub fn new(outcome: &str, detail: &str) -> BulkResult {
-        BulkResult { outcome: outcome.to_owned(), detail: detail.to_owned(), link: None }
+        BulkResult { outcome: outcome.to_owned(), detail: detail.to_owned(), reason: None, link: None }
     }
 }
 
@@ -242,4 +247,7 @@ pub struct PlannedRow {
     /// Why the row cannot be applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The ID, arguments and field of `error`, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<ErrorReason>,
 }

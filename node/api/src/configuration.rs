@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
+use crate::error::ErrorReason;
+
 /// The path of the export, and the prefix of the other routes.
 pub const PATH: &str = "/api/admin/configuration";
 /// The largest request body.
@@ -132,6 +134,9 @@ pub struct PlanProblem {
     pub name: String,
     /// What is wrong, after the name of the field if there is one.
     pub message: String,
+    /// The ID, arguments and field of `message`, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<ErrorReason>,
     /// The name of the group, user or scope that the object refers to, if that is what is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,

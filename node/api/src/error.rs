@@ -18,7 +18,7 @@ pub struct ErrorBody {
 }
 
 /// The parts of an error message that do not depend on its wording.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorReason {
     /// The stable message ID, such as `object_already_exists`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,4 +29,15 @@ pub struct ErrorReason {
     /// The request field that is invalid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
+}
+
+impl ErrorReason {
+    /// Copies the parts of a message. `None` if it has neither an ID nor a field.
+    pub fn from_parts(id: Option<&str>, args: &[(&str, String)], field: Option<&str>) -> Option<ErrorReason> {
+        (id.is_some() || field.is_some()).then(|| ErrorReason {
+            id: id.map(str::to_owned),
+            args: args.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
+            field: field.map(str::to_owned),
+        })
+    }
 }

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
+use crate::error::ErrorReason;
+
 /// Records to import, in a form that is independent of their source.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -145,6 +147,9 @@ pub struct Note {
     pub location: String,
     /// What is wrong or omitted, and what to do about it. Never contains a secret.
     pub message: String,
+    /// The ID, arguments and field of `message`, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Box<ErrorReason>>,
 }
 
 /// The body of `POST /api/admin/import` and of `POST /api/admin/import/plan`.

@@ -36,6 +36,9 @@ pub struct SettingsSection {
     /// Problems that need attention, such as concurrent edits or nodes that override the section.
     #[serde(default)]
     pub warnings: Vec<String>,
+    /// Present and `true` if this provider is disabled, because concurrent changes have no allowed group in common.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspended: Option<bool>,
 }
 
 /// A change to a section. `PUT` replaces all values, and `PATCH` only those that it names.

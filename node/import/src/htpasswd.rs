@@ -49,7 +49,8 @@ fn decode(file: &InputFile) -> Result<std::borrow::Cow<'_, str>, Note> {
         return Err(note_at(&file.name, message));
     }
     let text = text::decode(file)?;
-    sniff::other_format(&text, "htpasswd").map_or(Ok(text), |message| Err(note_at(&file.name, message)))
+    sniff::other_format(&text, "htpasswd")
+        .map_or(Ok(text), |message| Err(crate::note_with_reason(&file.name, message)))
 }
 
 /// The lines that are neither empty nor comments, with their numbers.

@@ -15,7 +15,9 @@ mod representable;
 mod sniff;
 pub mod text;
 
+use symbolon_api::error::ErrorReason;
 use symbolon_api::import::{Note, Records};
+use symbolon_core::fault::Message;
 use zeroize::Zeroizing;
 
 /// The maximum size of one import's files, after decompression.
@@ -49,7 +51,13 @@ pub type ParseResult = Result<ParsedExport, Vec<Note>>;
 
 /// A note about the record at `location`.
 pub fn note_at(location: impl Into<String>, message: impl Into<String>) -> Note {
-    Note { location: location.into(), message: message.into() }
+    Note { location: location.into(), message: message.into(), reason: None }
+}
+
+/// Like [`note_at`], for a message that has an ID.
+pub(crate) fn note_with_reason(location: &str, message: Message) -> Note {
+    let reason = ErrorReason::from_parts(message.id, &message.args, message.field.as_deref()).map(Box::new);
+    Note { reason, ..note_at(location, message.text) }
 }
 
 // Released names.

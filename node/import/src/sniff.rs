@@ -1,6 +1,7 @@
 //! Recognizes file formats and password hashes by their first bytes, and splits text into lines.
 
 use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD};
+use symbolon_core::fault::Message;
 
 /// The identifiers of hashes in the modular crypt format, such as `$2y$…`.
 const CRYPT_IDS: &[&str] =
@@ -57,9 +58,14 @@ pub(crate) fn text_format(text: &str) -> Option<&'static str> {
 }
 
 /// The error for a text that has another format than `expected`.
-pub(crate) fn other_format(text: &str, expected: &str) -> Option<String> {
+pub(crate) fn other_format(text: &str, expected: &str) -> Option<Message> {
     let found = text_format(text).filter(|found| *found != expected)?;
-    Some(format!("this file looks like {found}, not {expected}: run `symbolon import --help` to see the formats"))
+    Some(Message::new(
+        "csv_other_format",
+        "this file looks like {found}, not {expected}: run `symbolon import --help` to see the \
+         formats",
+        &[&found, &expected],
+    ))
 }
 
 /// The scheme and the rest of a value such as `{SSHA}…` (RFC 2307, section 5.3).

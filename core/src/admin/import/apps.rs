@@ -8,7 +8,7 @@ use super::groups::GroupTarget;
 use super::{AppRecord, Consequence, ImportPass, RecordProblem, check_same_mapping, name_taken, subject_in_use};
 use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Refusal};
@@ -88,7 +88,11 @@ impl<'a> ImportPass<'a> {
                 return Err(refusal.into());
             }
             Err(EarlyExit::Work(_)) => {
-                return Err(RecordProblem("this app cannot be imported: skip it, and add it later".into()));
+                return Err(RecordProblem(Message::new(
+                    "import_app_unsupported",
+                    "this app cannot be imported: skip it, and add it later",
+                    &[],
+                )));
             }
         };
         if has_secret && given.secret.is_none() {

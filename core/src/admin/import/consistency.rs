@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Options, RecordError, Records, Selection, UserRecord, subject_in_use};
 use crate::config::MAX_IMPORT_SHARED_EMAIL;
+use crate::fault::Message;
 use crate::state::SubjectOwner;
 use crate::state::name::normalize_name;
 
@@ -48,13 +49,17 @@ fn earlier_location<'a>(seen: &'a mut FirstLocations, value: String, location: &
     }
 }
 
-fn duplicate_error(kind: &str, name: &str, first: &str) -> String {
-    format!("the {kind} {name:?} also occurs in {first}: remove or rename one of the two records")
+fn duplicate_error(kind: &str, name: &str, first: &str) -> Message {
+    Message::new(
+        "import_duplicate",
+        "the {what} {name:?} also occurs in {first}: remove or rename one of the two records",
+        &[&kind, &name, &first],
+    )
 }
 
 impl NameIndex {
     /// Adds a record by its name in the source, and by its name here unless it is skipped.
-    fn add_record(&mut self, kind: &str, name: &str, local_name: Option<String>, location: &str) -> Option<String> {
+    fn add_record(&mut self, kind: &str, name: &str, local_name: Option<String>, location: &str) -> Option<Message> {
         if let Some(first) = earlier_location(&mut self.listed, name.to_owned(), location) {
             return local_name.map(|_| duplicate_error(kind, name, first));
         }
@@ -77,8 +82,14 @@ impl NameIndex {
         let mapped = selection.map.keys().map(|name| (name, format!("--map-{kind}")));
         let skipped = selection.skip.iter().map(|name| (name, format!("--skip-{kind}")));
         let all = references.chain(mapped).chain(skipped).filter(|(name, _)| !self.listed.contains_key(*name));
-        let message = |name| format!("the import contains no {kind} {name:?}: check the spelling");
-        all.map(|(name, location)| RecordError { location, message: message(name) }).collect()
+        let message = |name: &str| {
+            Message::new(
+                "import_unlisted",
+                "the import contains no {what} {name:?}: check the spelling",
+                &[&kind, &name],
+            )
+        };
+        all.map(|(name, location)| RecordError::new(location, message(name))).collect()
     }
 }
 
@@ -146,7 +157,11 @@ impl<'a> ConsistencyChecker<'a> {
         for sub in subjects.collect::<BTreeSet<_>>() {
             let first = earlier_location(&mut self.subjects, sub.clone(), location);
             let error = first.map(|first| {
-                format!("the subject identifier {sub:?} also occurs in {first}: skip one user with --skip-user")
+                Message::new(
+                    "import_duplicate_subject",
+                    "the subject identifier {name:?} also occurs in {first}: skip one user with --skip-user",
+                    &[&sub, &first],
+                )
             });
             self.report_error(location, error);
         }
@@ -156,20 +171,30 @@ impl<'a> ConsistencyChecker<'a> {
                 passkey.credential_id.trim_end_matches('=').to_owned(),
                 location,
             );
-            let error = first.map(|first| format!("a passkey also occurs in {first}: remove one of the two"));
+            let error = first.map(|first| {
+                Message::new(
+                    "import_duplicate_passkey",
+                    "a passkey also occurs in {first}: remove one of the two",
+                    &[&first],
+                )
+            });
             self.report_error(location, error);
         }
         let Some(email) = user.profile["email"].as_str() else { return };
         let count = self.emails.entry(normalize_name(email)).or_default();
         *count += 1;
         let error = (*count == MAX_IMPORT_SHARED_EMAIL + 1).then(|| {
-            format!("more than {MAX_IMPORT_SHARED_EMAIL} users have the email address {email:?}: remove it from them")
+            Message::new(
+                "import_email_too_common",
+                "more than {count} users have the email address {address:?}: remove it from them",
+                &[&MAX_IMPORT_SHARED_EMAIL, &email],
+            )
         });
         self.report_error(location, error);
     }
 
-    fn report_error(&mut self, location: &str, error: Option<String>) {
-        self.errors.extend(error.map(|message| RecordError { location: location.to_owned(), message }));
+    fn report_error(&mut self, location: &str, error: Option<Message>) {
+        self.errors.extend(error.map(|message| RecordError::new(location.to_owned(), message)));
     }
 
     /// All errors. `is_complete` means that the import has no further batches.
@@ -177,7 +202,7 @@ impl<'a> ConsistencyChecker<'a> {
         // The token that an app obtains for itself has the client ID as its subject.
         for (id, location) in &self.apps.assigned {
             if self.subjects.contains_key(&SubjectOwner::id(id)) {
-                self.errors.push(RecordError { location: location.clone(), message: subject_in_use(id).0 });
+                self.errors.push(RecordError::new(location.clone(), subject_in_use(id).0));
             }
         }
         if is_complete {

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::{Consequence, ImportPass, PasskeyRecord, RecordProblem, TotpRecord, UserRecord};
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
 use crate::login::imported::{self, ImportedPasskeys, SourcePasskey, SourceTotp};
 use crate::mutants::mutate;
@@ -106,7 +106,11 @@ impl ImportPass<'_> {
             |passkey: &PasskeyRecord| URL_SAFE_NO_PAD.decode(passkey.credential_id.trim_end_matches('=')).ok();
         if let Some(known) = user.passkeys.iter().filter_map(decode).find_map(|id| self.on.state.passkey(&id)) {
             let owner = self.on.state.user_name(&known.owner);
-            return Err(RecordProblem(format!("a passkey already belongs to the user {owner:?}: skip this record")));
+            return Err(RecordProblem(Message::new(
+                "import_passkey_taken",
+                "a passkey already belongs to the user {name:?}: skip this record",
+                &[&owner],
+            )));
         }
         Ok(imported::import_passkeys(
             self.on,
@@ -151,9 +155,11 @@ impl ImportPass<'_> {
         let nodes = Vec::from_iter(self.on.state.members_without(Capability::IMPORTED_HASHES)).join(", ");
         match nodes.is_empty() {
             true => Ok(()),
-            false => {
-                Err(RecordProblem(format!("upgrade these nodes first, which cannot verify imported hashes: {nodes}")))
-            }
+            false => Err(RecordProblem(Message::new(
+                "import_nodes_lack_hashes",
+                "upgrade these nodes first, which cannot verify imported hashes: {nodes}",
+                &[&nodes],
+            ))),
         }
     }
 }

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_same_mapping};
 use crate::admin::apply_json_patch;
+use crate::fault::Message;
 use crate::request::Change;
 use crate::state::text::check_name;
 use crate::state::{
@@ -116,17 +117,21 @@ impl<'a> ImportPass<'a> {
         let state = self.on.state;
         let is_allowed_role = is_mapped && self.options.administrators && state.confers_role(key);
         if (state.confers_role(key) || state.is_name_of_role(key, key)) && !is_allowed_role {
-            return Err(RecordProblem(format!(
-                "the group name {key:?} is reserved for an administrative role: choose another name with \
-                 --map-group OLD=NEW, or map it to that role's group and add --administrators"
+            return Err(RecordProblem(Message::new(
+                "import_role_name_reserved",
+                "the group name {name:?} is reserved for an administrative role: choose another name with \
+                 --map-group OLD=NEW, or map it to that role's group and add --administrators",
+                &[&key],
             )));
         }
         let exists = state.get::<Group>(state.group_key(key)).is_some();
         if exists && !is_mapped {
             self.report.joinable_groups.extend((!state.confers_role(state.group_key(key))).then(|| key.to_owned()));
-            return Err(RecordProblem(format!(
-                "the group {key:?} already exists here: join it with --map-group NAME=NAME, choose another name \
-                 with --map-group OLD=NEW, or leave it out with --skip-group"
+            return Err(RecordProblem(Message::new(
+                "import_group_exists",
+                "the group {name:?} already exists here: join it with --map-group NAME=NAME, choose another \
+                 name with --map-group OLD=NEW, or leave it out with --skip-group",
+                &[&key],
             )));
         }
         if !exists {
@@ -168,8 +173,10 @@ impl<'a> ImportPass<'a> {
                 GroupTarget::Group(state.group_key(options.groups.local_name(name)).to_owned())
             }
             None => {
-                return Err(RecordProblem(format!(
-                    "the group {name:?} must be imported in this or an earlier batch"
+                return Err(RecordProblem(Message::new(
+                    "import_group_not_written",
+                    "the group {name:?} must be imported in this or an earlier batch",
+                    &[&name],
                 )));
             }
         };

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use crate::config::MAX_IMPORT_BATCH;
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_name;
 use crate::state::{Collection, CollectionValue, ImportMarker, NameClaimError, NameCollision, View};
@@ -54,17 +54,17 @@ struct ImportPass<'a> {
 }
 
 /// The cause of a record's error, with its remedy.
-struct RecordProblem(String);
+struct RecordProblem(Message);
 
 impl From<Invalid> for RecordProblem {
     fn from(invalid: Invalid) -> RecordProblem {
-        RecordProblem(invalid.to_string())
+        RecordProblem(invalid.message())
     }
 }
 
 impl From<Refusal> for RecordProblem {
     fn from(refusal: Refusal) -> RecordProblem {
-        RecordProblem(refusal.to_string())
+        RecordProblem(refusal.message())
     }
 }
 
@@ -136,8 +136,10 @@ impl Decision for Import {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Report> {
         let ImportPass { report, changes, .. } = self.run_pass(on, false)?;
-        if let Some(RecordError { location, message }) = report.errors.first() {
-            return Err(Invalid::new(location.clone(), message.clone()).into());
+        if let Some(RecordError { location, message, reason }) = report.errors.first() {
+            // The location takes the place of the field, so translating by ID would omit the record's own field.
+            let reason = reason.clone().filter(|reason| reason.field.is_none());
+            return Err(Invalid { reason, ..Invalid::new(location.clone(), message.clone()) }.into());
         }
         if !report.unhashed.is_empty() {
             return Err(Invalid::new("password", "the cluster's data changed during the import: run it again").into());
@@ -185,7 +187,7 @@ impl ImportPass<'_> {
     fn report_if_failed(&mut self, location: &str, name: &str, outcome: Result<(), RecordProblem>) {
         if let Err(RecordProblem(message)) = outcome {
             let location = if location.is_empty() { name } else { location }.to_owned();
-            self.report.errors.push(RecordError { location, message });
+            self.report.errors.push(RecordError::new(location, message));
         }
     }
 
@@ -200,9 +202,11 @@ impl From<NameClaimError> for RecordProblem {
         match fault {
             NameClaimError::Taken(namespace, name) => name_taken(namespace.noun(), &name),
             NameClaimError::Collision(NameCollision::Group(key)) => name_taken(groups::MARKER_KIND, &key),
-            NameClaimError::Collision(NameCollision::Address(name)) => RecordProblem(format!(
+            NameClaimError::Collision(NameCollision::Address(name)) => RecordProblem(Message::new(
+                "import_username_is_address",
                 "the username {name:?} is another user's verified email address: choose another name with \
-                 --map-user OLD=NEW, or leave it out with --skip-user"
+                 --map-user OLD=NEW, or leave it out with --skip-user",
+                &[&name],
             )),
             NameClaimError::Invalid(invalid) => invalid.into(),
         }
@@ -211,24 +215,32 @@ impl From<NameClaimError> for RecordProblem {
 
 /// The error for a name that is taken.
 fn name_taken(what: &str, name: &str) -> RecordProblem {
-    RecordProblem(format!(
-        "the {what} {name:?} already exists here: choose another name with --map-{what} OLD=NEW, or leave it out \
-         with --skip-{what}"
+    RecordProblem(Message::new(
+        "import_name_taken",
+        "the {what} {name:?} already exists here: choose another name with --map-{kind} OLD=NEW, or \
+         leave it out with --skip-{option}",
+        &[&what, &name, &what, &what],
     ))
 }
 
 /// Refuses a mapping that contradicts an earlier import, because it would have no effect.
 fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), RecordProblem> {
     match mapped.zip(earlier).filter(|(mapped, earlier)| mapped != earlier) {
-        Some((_, earlier)) => {
-            Err(RecordProblem(format!("already imported as {earlier:?}: remove its --map-{what} option")))
-        }
+        Some((_, earlier)) => Err(RecordProblem(Message::new(
+            "import_mapping_differs",
+            "already imported as {name:?}: remove its --map-{kind} option",
+            &[&earlier, &what],
+        ))),
         None => Ok(()),
     }
 }
 
 fn subject_in_use(subject: &str) -> RecordProblem {
-    RecordProblem(format!("a user has or had the subject identifier {subject:?}: skip this record"))
+    RecordProblem(Message::new(
+        "import_subject_in_use",
+        "a user has or had the subject identifier {name:?}: skip this record",
+        &[&subject],
+    ))
 }
 
 // Released names.

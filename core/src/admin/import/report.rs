@@ -1,5 +1,7 @@
 //! The result of planning or writing a batch of records.
 
+use crate::fault::Message;
+
 /// What an import would do, or what it did.
 #[derive(Debug, Default)]
 pub struct Report {
@@ -43,6 +45,15 @@ pub struct RecordError {
     pub location: String,
     /// The cause and the remedy.
     pub message: String,
+    /// The message with its ID and field, if it has either.
+    pub reason: Option<Box<Message>>,
+}
+
+impl RecordError {
+    pub(super) fn new(location: String, reason: Message) -> RecordError {
+        let (message, is_identified) = (reason.text.clone(), reason.id.is_some() || reason.field.is_some());
+        RecordError { location, message, reason: is_identified.then(|| Box::new(reason)) }
+    }
 }
 
 /// A consequence of importing a record that the administrator must know.

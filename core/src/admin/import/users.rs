@@ -8,6 +8,7 @@ use super::groups::GroupTarget;
 use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_same_mapping};
 use crate::admin::access::check_enforced;
 use crate::admin::apply_json_patch;
+use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Change;
@@ -149,8 +150,10 @@ impl<'a> ImportPass<'a> {
         }
         if user.administrator && enforce(Mutant::ImportGrantsRole, self.options.administrators) {
             if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
-                return Err(RecordProblem(format!(
-                    "the administrator group {admins:?} does not exist: create it first"
+                return Err(RecordProblem(Message::new(
+                    "import_admin_group_missing",
+                    "the administrator group {name:?} does not exist: create it first",
+                    &[&admins],
                 )));
             }
             groups.insert(admins.to_owned());
@@ -216,9 +219,11 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         };
         if earlier.zip(email_hash(user)).is_some_and(|(earlier, now)| earlier != now) {
-            return Err(RecordProblem(format!(
-                "the user {name:?} was imported from this source with another email address: leave the same user out \
-                 with --skip-user, or name a different source with --source"
+            return Err(RecordProblem(Message::new(
+                "import_namesake",
+                "the user {name:?} was imported from this source with another email address: leave the same \
+                 user out with --skip-user, or name a different source with --source",
+                &[&name],
             )));
         }
         let mapped =

@@ -49,13 +49,17 @@ fn read_files(files: &[InputFile], is_update: bool) -> (ParseResult, Vec<Column>
     (collector.finish(files), columns)
 }
 
-/// The row number in a location that this reader returned.
+/// Precedes the row number in a location.
+const ROW_SEPARATOR: &str = ", row ";
+
+/// The row number in a location that this reader returned. The import API passes locations through as opaque strings,
+/// so the number has no field of its own.
 pub fn row_number(location: &str) -> Option<usize> {
-    location.rsplit_once(", row ")?.1.parse().ok()
+    location.rsplit_once(ROW_SEPARATOR)?.1.parse().ok()
 }
 
 fn location(file: &InputFile, row: usize) -> String {
-    format!("{}, row {row}", file.name)
+    format!("{}{ROW_SEPARATOR}{row}", file.name)
 }
 
 fn read_file(file: &InputFile, collector: &mut Collector, is_update: bool) -> Result<Vec<Column>, Note> {
@@ -135,7 +139,7 @@ fn missing_header(file: &InputFile, text: &str, declared: Option<u8>) -> Note {
         return note_at(&file.name, "the file is empty: check that the export completed");
     }
     if let Some(message) = sniff::other_format(text, "CSV") {
-        return note_at(&file.name, message);
+        return crate::note_with_reason(&file.name, message);
     }
     let table = Table::new(leading_text(text), declared.unwrap_or_else(|| commonest_delimiter(text)));
     match table.malformed_row.filter(|row| *row == 1) {

@@ -43,7 +43,8 @@ pub fn take_updates(
         if !seen.insert(username) {
             errors.push(note_at(&user.location, "an earlier row refers to the same user: remove one of the rows"));
         }
-        errors.extend(row.error.map(|message| note_at(&user.location, message)));
+        let reason = row.reason.map(Box::new);
+        errors.extend(row.error.map(|message| Note { reason, ..note_at(&user.location, message) }));
         needed.extend(row.new_groups);
         requests.extend(row.request);
     }

@@ -68,7 +68,7 @@ impl LdifReader {
         }
         let text = text::decode(file)?;
         if let Some(message) = sniff::other_format(&text, "LDIF") {
-            return Err(note_at(&file.name, message));
+            return Err(crate::note_with_reason(&file.name, message));
         }
         let before = self.collector.source.records.users.len();
         for entry in EntryReader::new(&file.name, sniff::split_lines(&text)) {

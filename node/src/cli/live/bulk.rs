@@ -18,7 +18,7 @@ use symbolon_server::http::users_csv;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field, printable};
-use super::{WaitArgs, query_string, submit_change};
+use super::{WaitArgs, query_string, rejection, submit_change};
 use crate::cli::{Failure, confirm, print};
 
 /// A request for a plan takes no further row beyond this size, which is half of what a node accepts.
@@ -276,7 +276,13 @@ impl<'a> BulkRun<'a> {
     }
 
     pub(super) async fn apply(&mut self, requests: &[BulkRequest]) -> Result<(), Failure> {
-        let failed = |failure: Failure| BulkResult::new("failed", failure.message().trim_start_matches("user: "));
+        let failed = |failure: Failure| match failure {
+            Failure::Rejected(error) => BulkResult {
+                reason: error.reason.clone(),
+                ..BulkResult::new("failed", rejection::strip_user_field(&error))
+            },
+            other => BulkResult::new("failed", other.message()),
+        };
         let mut deferred = 0;
         for (index, request) in requests.iter().enumerate() {
             let mut result =

@@ -276,7 +276,7 @@ impl ImportArgs {
         };
         if let Some(column) = self.update_columns.get().into_iter().flatten().find(is_status) {
             let message = "an update never enables a user: use `symbolon user bulk enable`".to_owned();
-            plan.notes.push(Note { location: format!("column {}", column.header), message });
+            plan.notes.push(Note { location: format!("column {}", column.header), message, reason: None });
         }
     }
 

@@ -92,7 +92,7 @@ impl RealmArgs {
                 apps.iter().any(|(_, app)| app["keycloak_realm"] == realm && app["mapped_claims_only"] != true);
             let remedy = if is_unmapped { ": add --repair to give them claim mappings" } else { "" };
             let message = format!("verdicts and --allow-weak do not apply to apps that are already imported{remedy}");
-            plan.notes.push(Note { location: format!("realm {realm}"), message });
+            plan.notes.push(Note { location: format!("realm {realm}"), message, reason: None });
         }
         let of_apps = apps.iter().filter_map(|(_, app)| app["keycloak_realm"].as_str());
         let present: BTreeSet<&str> = of_apps.chain(served.iter().map(String::as_str)).collect();
@@ -102,7 +102,7 @@ impl RealmArgs {
                 true => (&mut plan.notes, "Limit each app with `symbolon app set ID for=GROUP`"),
                 false => (&mut plan.report.errors, "Use a separate cluster, or add --merge-realms"),
             };
-            list.push(Note { location, message: format!("{NOT_ISOLATED}. {remedy}") });
+            list.push(Note { location, message: format!("{NOT_ISOLATED}. {remedy}"), reason: None });
         }
         if self.no_realm_urls || served.contains(&realm) {
             return Ok(None);

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_api::error::ErrorReason;
 use symbolon_core::fault::Message;
 
 use super::pattern::MessagePattern;
@@ -126,6 +127,13 @@ pub(crate) fn carried_record(message: &Message) -> Option<Value> {
     let arguments: Vec<(&str, &str)> = message.args.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let prefix = message.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
     Some(build_record(message.id?, &arguments, &prefix))
+}
+
+/// Like [`carried_record`], for a message in the admin API's form.
+pub(super) fn reason_record(reason: &ErrorReason) -> Option<Value> {
+    let arguments = Vec::from_iter(reason.args.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let prefix = reason.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
+    Some(build_record(reason.id.as_deref()?, &arguments, &prefix))
 }
 
 fn build_record(id: &str, arguments: &[(&str, &str)], prefix: &str) -> Value {

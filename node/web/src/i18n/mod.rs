@@ -15,6 +15,7 @@ mod sentence;
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
+use symbolon_api::error::ErrorReason;
 use symbolon_core::fault::Message;
 
 pub(crate) use self::catalog::carried_record;
@@ -63,6 +64,11 @@ impl Texts {
     /// Translates an error's message, by its ID if it has one.
     pub(crate) fn localize<'a>(&self, message: &'a Message) -> Cow<'a, str> {
         self.messages.localize_recorded(&carried_record(message).unwrap_or_default(), &message.text)
+    }
+
+    /// Translates a message from a bulk result or an import report, by its ID if it has one.
+    pub(crate) fn localize_reason<'a>(&self, reason: Option<&ErrorReason>, english: &'a str) -> Cow<'a, str> {
+        self.messages.localize_recorded(&reason.and_then(catalog::reason_record).unwrap_or_default(), english)
     }
 
     /// Translates a message from the audit log, by its ID if the entry has one.

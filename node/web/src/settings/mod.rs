@@ -9,7 +9,6 @@ mod report;
 pub use self::candidate::{SectionCandidate, UpdateMode};
 pub use self::connector::NetworkConnector;
 pub use self::live::LiveSettings;
-pub use self::report::SUSPENDED_WARNING;
 pub(crate) use self::report::cluster_warnings;
 pub use symbolon_server_base::config::fields::{SectionField, UploadKind, fields};
 

@@ -50,6 +50,7 @@ impl LiveSettings {
                 section.values.entry(field.key.to_owned()).or_insert_with(|| field.default_value());
             }
         }
+        section.suspended = view.section(name).and_then(|stored| stored.is_suspended.then_some(true));
         let warnings = section_warnings(view, name).into_iter().map(|warning| warning.detail).collect();
         Some(SettingsSection { section: name.to_string(), source: source.to_owned(), warnings, ..section })
     }
@@ -118,8 +119,8 @@ fn policy_warning(
     Some(Condition { name: name.to_owned(), detail })
 }
 
-/// The warning by which the CLI recognizes a suspended provider, also on older nodes.
-pub const SUSPENDED_WARNING: &str =
+/// Older CLIs recognize a suspended provider by this wording.
+const SUSPENDED_WARNING: &str =
     "this provider is disabled, because concurrent changes have no allowed group in common: set allowed_groups again";
 
 fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {

@@ -15,6 +15,7 @@ use symbolon_server::settings::{self, SectionField, UploadKind};
 
 use crate::cli::live::edit::ReadMode;
 use crate::cli::live::fields::FieldSchema;
+use crate::cli::live::rejection;
 use crate::cli::{Failure, prompt_for_password};
 
 /// The largest image that is read. The node applies the exact limit, which is lower.
@@ -69,9 +70,7 @@ impl SectionChanges {
     pub(super) fn check_not_suspended(&self, section: &Value) -> Result<(), Failure> {
         let arguments = self.arguments.iter().filter_map(|typed| Argument::parse(0, typed).ok());
         let operators = Vec::from_iter(arguments.filter(|it| it.key == "allowed_groups").map(|it| it.operator));
-        let is_suspended =
-            section["warnings"].as_array().into_iter().flatten().any(|it| it == settings::SUSPENDED_WARNING);
-        if is_suspended && !operators.is_empty() && !operators.contains(&"=") {
+        if rejection::is_suspended(section) && !operators.is_empty() && !operators.contains(&"=") {
             let problem =
                 "conflicting changes have suspended this provider: set the whole list with allowed_groups=…";
             return Err(Failure::Failed(problem.into()));

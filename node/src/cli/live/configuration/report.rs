@@ -8,6 +8,7 @@ use symbolon_core::admin::SaveSettings;
 
 use super::export::toml_literal;
 use super::files::{Configuration, closest_match};
+use crate::cli::live::rejection;
 use crate::cli::live::show::printable;
 
 /// The maximum number of characters shown of a logo, which is in base64.
@@ -130,11 +131,11 @@ pub(super) fn mass_removal(plan: &ConfigurationPlan) -> Option<String> {
 
 /// A problem with its file and line.
 pub(super) fn format_problem(configuration: &Configuration, problem: &PlanProblem) -> String {
-    let PlanProblem { index, kind, name, message, missing } = problem;
-    let mut field = message.split([':', '.', '[', ' ']).next().unwrap_or_default();
+    let PlanProblem { index, kind, name, message, missing, .. } = problem;
+    let mut field = rejection::problem_subject(problem);
     let mut advice = if field == SaveSettings::UNCONFIRMED { ", by passing --same-users" } else { "" }.to_owned();
     if let Some(missing) = missing {
-        // The message begins with the kind of the missing object.
+        // Here, `field` is the kind of the missing object.
         let defined = configuration.objects.iter().filter(|it| it.kind == field).map(|it| it.name.as_str());
         advice = match closest_match(missing, defined) {
             _ if kind == "app" && missing == "everyone" => {

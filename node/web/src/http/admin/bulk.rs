@@ -12,6 +12,7 @@ use symbolon_api::bulk::{
     UserMatches, UserQuery, UserSummary,
 };
 use symbolon_core::admin::{BulkEdit, BulkStep, EditTarget, Precondition, UserStatus, selected_user};
+use symbolon_core::fault;
 use symbolon_core::login::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery};
 use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{CollectionValue, Group, InvitationDelivery, Permission, Profile, View};
@@ -23,7 +24,7 @@ use tokio::sync::oneshot;
 use super::page::{MAX_PAGE, render_users};
 use super::routing::{Requirement, Routes};
 use super::{Admin, commit_change, current_view, not_found, with_receipt};
-use crate::http::middleware::error::no_store;
+use crate::http::middleware::error::{no_store, to_api_reason};
 use crate::http::middleware::read::{Json, Params, WaitParams};
 use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::openapi::response;
@@ -125,10 +126,7 @@ pub(in crate::http) async fn plan_rows(app: &App, rows: Vec<UpdateRow>) -> Resul
     let view = current_view(app)?;
     let compare = move |row: UpdateRow| {
         let Some(name) = view.find_user(&row.name) else { return plan_new_user(&view, row) };
-        let refused = |refusal: Refusal| PlannedRow {
-            error: Some(strip_error_prefix(&refusal.to_string())),
-            ..PlannedRow::default()
-        };
+        let refused = |refusal: Refusal| refuse_row(strip_error_prefix(refusal.message()));
         PlannedRow { username: Some(name.to_string()), ..plan_row(&view, &name, row).unwrap_or_else(refused) }
     };
     let planned = app.blocking_pool.compute(move || Vec::from_iter(rows.into_iter().map(compare)));
@@ -139,15 +137,25 @@ pub(in crate::http) async fn plan_rows(app: &App, rows: Vec<UpdateRow>) -> Resul
 fn plan_new_user(view: &View, row: UpdateRow) -> PlannedRow {
     let email = row.profile.get("email").and_then(|email| email.as_str());
     let error = if view.is_address_in_use(&row.name) {
-        strip_error_prefix("this email address is unverified or shared: identify the user by username")
+        fault::Message::new(
+            "bulk_unverified_address",
+            "this email address is unverified or shared: identify the user by username",
+            &[],
+        )
     } else if email.is_some_and(|email| view.is_address_in_use(email)) {
-        strip_error_prefix(
+        fault::Message::new(
+            "bulk_address_in_use",
             "another user has this email address: correct the username, or import this row without updating users",
+            &[],
         )
     } else {
         return PlannedRow::default();
     };
-    PlannedRow { username: Some(row.name), error: Some(error), ..PlannedRow::default() }
+    PlannedRow { username: Some(row.name), ..refuse_row(error) }
+}
+
+fn refuse_row(message: fault::Message) -> PlannedRow {
+    PlannedRow { reason: to_api_reason(&message), error: Some(message.text), ..PlannedRow::default() }
 }
 
 fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refusal> {
@@ -167,12 +175,12 @@ fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refus
 }
 
 /// An error message without a prefix that names no column or field.
-pub(in crate::http) fn strip_error_prefix(message: &str) -> String {
-    ["user: ", "link: ", "status: "]
-        .iter()
-        .find_map(|prefix| message.strip_prefix(prefix))
-        .unwrap_or(message)
-        .to_owned()
+pub(in crate::http) fn strip_error_prefix(message: fault::Message) -> fault::Message {
+    if !matches!(message.field.as_deref(), Some("user" | "link" | "status")) {
+        return message;
+    }
+    let text = message.strip_field(&message.text).to_owned();
+    fault::Message { field: None, text, ..message }
 }
 
 async fn apply(
@@ -181,7 +189,7 @@ async fn apply(
     Params(wait): Params<WaitParams>,
     Json(request): Json<BulkRequest>,
 ) -> Result<Response, ApiError> {
-    let (result, receipt) = apply_action(&app, admin, &request, wait).await?;
+    let (result, receipt) = apply_action(&app, admin, &request, wait).await.map_err(ApiError::with_username_field)?;
     let mut response = with_receipt(result, &receipt);
     no_store(response.headers_mut());
     Ok(response)

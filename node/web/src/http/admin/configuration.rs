@@ -22,6 +22,7 @@ use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
 use super::routing::{Requirement, Routes, SETTINGS_NOT_RECENT};
 use super::{Admin, commit_change, current_view, with_receipt};
+use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::{response, schema_ref};
@@ -226,12 +227,12 @@ fn render(plan: Plan) -> ConfigurationPlan {
         digest: step.digest,
     };
     let problem = |ApplyProblem { index, kind, name, refusal }| {
-        let message = refusal.to_string();
+        let (message, reason) = (refusal.to_string(), to_api_reason(&refusal.message()));
         let missing = match refusal {
             Refusal::NotFound { what: "group" | "user" | "scope", name } => Some(name),
             _ => None,
         };
-        PlanProblem { index, kind: kind.name().into(), name, message, missing }
+        PlanProblem { index, kind: kind.name().into(), name, message, reason, missing }
     };
     let removal =
         |(kind, removed, owned): (ObjectKind, _, _)| MassRemoval { kind: kind.name().into(), removed, owned };

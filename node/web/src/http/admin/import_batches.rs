@@ -15,6 +15,8 @@ use symbolon_core::config::MAX_IMPORT_BATCH;
 use symbolon_core::state::name::normalize_name;
 use zeroize::Zeroizing;
 
+use crate::http::middleware::error::to_api_reason;
+
 /// The maximum size of a request.
 pub(super) const MAX_BODY_BYTES: usize = 1 << 20;
 /// The maximum number of plain passwords in a request, so that hashing them does not outlast a client's timeout.
@@ -44,7 +46,7 @@ impl BatchSplitter {
         let (bytes, passwords) = (json_bytes(record).saturating_add(1), usize::from(has_password));
         if bytes > self.room_bytes {
             let message = "the record and the options exceed the request limit of 1 MiB: shorten them".to_owned();
-            self.errors.push(Note { location: location.to_owned(), message });
+            self.errors.push(Note { location: location.to_owned(), message, reason: None });
         }
         let is_full = self.records == MAX_IMPORT_BATCH
             || self.passwords + passwords > MAX_PLAIN_PASSWORDS
@@ -176,8 +178,8 @@ fn to_app_record(app: ImportedApp) -> AppRecord {
     AppRecord { location, client_id, profile: profile.into(), secret, secret_hash, groups, second_factor }
 }
 
-fn to_api_note(RecordError { location, message }: RecordError) -> Note {
-    Note { location, message }
+fn to_api_note(RecordError { location, message, reason }: RecordError) -> Note {
+    Note { location, message, reason: reason.as_deref().and_then(to_api_reason).map(Box::new) }
 }
 
 pub(super) fn to_api_report(report: Report) -> ImportReport {

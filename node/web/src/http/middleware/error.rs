@@ -153,14 +153,14 @@ impl From<Reject> for ApiError {
     }
 }
 
+/// The ID, arguments and field of a message, as the admin API returns them.
+pub(in crate::http) fn to_api_reason(message: &Message) -> Option<ErrorReason> {
+    ErrorReason::from_parts(message.id, &message.args, message.field.as_deref())
+}
+
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let Message { id, args, field, .. } = &*self.reason;
-        let reason = (id.is_some() || field.is_some()).then(|| ErrorReason {
-            id: id.map(str::to_owned),
-            args: args.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
-            field: field.clone(),
-        });
+        let reason = to_api_reason(&self.reason);
         let body = ErrorBody { error: self.error.to_owned(), message: self.message.clone(), reason };
         let mut response = Json(body).into_response();
         *response.status_mut() = status_code(self.status);

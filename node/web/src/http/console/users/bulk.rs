@@ -24,6 +24,7 @@ use crate::http::admin::Admin;
 use crate::http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::see_other;
 
@@ -102,7 +103,10 @@ impl BulkJob {
                     self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
                     result
                 }
-                Err(error) => BulkResult::new("failed", &strip_error_prefix(&error.message)),
+                Err(error) => {
+                    let message = strip_error_prefix(*error.reason);
+                    BulkResult { reason: to_api_reason(&message), ..BulkResult::new("failed", &message.text) }
+                }
             };
             if item.is_deferred() || started.elapsed() >= TIME_SLICE {
                 break;

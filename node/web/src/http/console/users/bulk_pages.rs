@@ -76,7 +76,7 @@ impl<'a> JobItemRow<'a> {
             email: view.user(user).and_then(|user| user.profile.email.as_deref()).unwrap_or_default(),
             outcome: &result.outcome,
             label: outcome_label(texts, &result.outcome),
-            detail: SafeHtml::with_code(&texts.localize_text(&result.detail)),
+            detail: SafeHtml::with_code(&texts.localize_reason(result.reason.as_ref(), &result.detail)),
             link: result.link.as_deref().map(String::as_str),
         }
     }
@@ -118,9 +118,9 @@ pub(super) fn render_confirmation(
     let warning = |BulkRequest { username, sub, action }: &BulkRequest| {
         let BulkAction::Edit(edit) = action else { return None };
         match to_bulk_edit(&view, edit).check(&view, username, sub) {
-            Err(refusal) => Some(
-                texts.bulk.excluded(&*texts.localize_text(&strip_error_prefix(&refusal.to_string()))).into_owned(),
-            ),
+            Err(refusal) => {
+                Some(texts.bulk.excluded(&*texts.localize(&strip_error_prefix(refusal.message()))).into_owned())
+            }
             Ok(()) if edit.disabled == Some(true) => {
                 owner_warning(console, &view, username).map(SafeHtml::into_owned)
             }

@@ -50,7 +50,7 @@ impl UserListFilter {
             state,
             sort: Some(value("sort")).filter(|sort| SORT_ORDERS[1..].contains(&sort.as_str())).unwrap_or_default(),
             after: value("after"),
-            problem: status.as_ref().err().map(|refusal| strip_error_prefix(&refusal.to_string())),
+            problem: status.as_ref().err().map(|refusal| strip_error_prefix(refusal.message()).text),
             status: status.unwrap_or_default(),
         }
     }

@@ -15,6 +15,17 @@ use crate::i18n::SafeHtml;
 const SHOWN_USERS: usize = 10;
 /// The maximum number of a user's groups, and of columns in the preview.
 const SHOWN_NAMES: usize = 50;
+/// The IDs of the errors whose remedy is an option of `symbolon import`.
+const ERRORS_WITH_OPTIONS: [&str; 8] = [
+    "csv_other_format",
+    "import_duplicate_subject",
+    "import_group_exists",
+    "import_mapping_differs",
+    "import_name_taken",
+    "import_namesake",
+    "import_role_name_reserved",
+    "import_username_is_address",
+];
 
 #[derive(Template)]
 #[template(path = "console/users/import-preview.html")]
@@ -80,7 +91,7 @@ impl PreviewPage {
 
     /// A note in the reader's language, after its row number.
     fn explain(&self, note: &Note) -> SafeHtml<'_> {
-        let message = SafeHtml::with_code(&self.frame.text.localize_text(&note.message));
+        let message = SafeHtml::with_code(&self.frame.text.localize_reason(note.reason.as_deref(), &note.message));
         match csv::row_number(&note.location) {
             Some(row) => self.frame.text.import.in_row(row, message),
             None => message,
@@ -95,7 +106,8 @@ impl PreviewPage {
 
     /// Whether an error recommends an option that only the command has.
     fn mentions_options(&self) -> bool {
-        self.report.errors.iter().any(|error| error.message.contains(" --"))
+        let mut ids = self.report.errors.iter().filter_map(|error| error.reason.as_ref()?.id.as_deref());
+        ids.any(|id| ERRORS_WITH_OPTIONS.contains(&id))
     }
 
     fn join_label(&self) -> SafeHtml<'_> {
