@@ -60,7 +60,8 @@ async fn mail_requires_tls_except_on_loopback() {
     // Configuring a CA requires TLS, even on loopback.
     let mut server = Smtp::start(&tls, PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &known);
-    let DeliveryError { problem, is_final } = mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
+    let DeliveryError { problem, is_final, .. } =
+        mailer.try_once(message("eva@example.org")).await.expect_err("no TLS");
     assert!(is_final && problem.contains("does not offer STARTTLS"), "{problem}");
     assert!(server.is_empty());
 }
@@ -88,7 +89,7 @@ async fn rejected_password_is_reported_with_the_server_response() {
     right.try_once(message("eva@example.org")).await.expect("a line end is no part of a password");
     server.next().await;
     let (wrong, _) = mailer(dir.path(), &server, &as_user("hunter2"));
-    let DeliveryError { problem, is_final } =
+    let DeliveryError { problem, is_final, .. } =
         wrong.try_once(message("eva@example.org")).await.expect_err("another one");
     assert!(
         problem.contains("rejected the credentials of mail.user: 535 5.7.8 Bad user name or password"),

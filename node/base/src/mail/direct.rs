@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Mailer, QueuedMail, attempt_delivery, mask_address, redact, smtp};
+use super::{Mailer, QueuedMail, attempt_delivery, mask_address, redact};
 use crate::formats::mail_message::Message;
 use crate::ports::DeliveryError;
 
@@ -11,17 +11,17 @@ impl Mailer {
     /// error contains no address or link.
     pub async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
         let report = QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false };
-        let Err(DeliveryError { is_final, problem }) =
+        let Err(DeliveryError { is_final, problem, is_unconfirmed }) =
             attempt_delivery(&*self.server, &self.send_slots, Arc::new(mail)).await
         else {
             report.finish("sent", "");
             return Ok(true);
         };
-        if smtp::is_unconfirmed(&problem) {
+        if is_unconfirmed {
             report.finish("unconfirmed", &problem);
             return Ok(false);
         }
         report.finish("failed", &problem);
-        Err(DeliveryError { is_final, problem: redact(&problem) })
+        Err(DeliveryError::new(is_final, redact(&problem)))
     }
 }

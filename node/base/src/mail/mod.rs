@@ -145,10 +145,8 @@ impl Mailer {
                 let started = tokio::time::Instant::now();
                 let (outcome, problem) = match attempt_delivery(&*server, &send_slots, mail.clone()).await {
                     Ok(_) => (Some("sent"), String::new()),
-                    Err(DeliveryError { problem, .. }) if smtp::is_unconfirmed(&problem) => {
-                        (Some("unconfirmed"), problem)
-                    }
-                    Err(DeliveryError { is_final, problem }) => {
+                    Err(DeliveryError { problem, is_unconfirmed: true, .. }) => (Some("unconfirmed"), problem),
+                    Err(DeliveryError { is_final, problem, .. }) => {
                         ((is_final || !server.is_there()).then_some("failed"), problem)
                     }
                 };

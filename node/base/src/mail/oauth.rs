@@ -128,7 +128,7 @@ impl TokenSource {
 }
 
 fn token_error(is_final: bool, problem: &str) -> DeliveryError {
-    DeliveryError { is_final, problem: format!("the token endpoint (mail.oauth_token_url) {problem}") }
+    DeliveryError::new(is_final, format!("the token endpoint (mail.oauth_token_url) {problem}"))
 }
 
 /// The secret that was given directly, or else the content of its file. Empty if there is neither.

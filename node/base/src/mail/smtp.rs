@@ -136,8 +136,7 @@ impl SmtpRelay {
 
     /// Sends one mail. Returns the last reply of the server.
     async fn deliver(&self, mail: &Message) -> Result<String, DeliveryError> {
-        let invalid =
-            |what| DeliveryError { is_final: true, problem: format!("{what} is not a valid email address") };
+        let invalid = |what| DeliveryError::new(true, format!("{what} is not a valid email address"));
         let to = with_ascii_domain(&mail.to).ok_or_else(|| invalid("the recipient"))?;
         let address = with_ascii_domain(&self.from.address).ok_or_else(|| invalid("mail.from"))?;
         let from = Sender { address, name: self.from.name.clone() };
@@ -151,7 +150,7 @@ impl SmtpRelay {
                      its domain: use an ASCII address, or another mail server",
                     self.server
                 );
-                return Err(DeliveryError { is_final: true, problem });
+                return Err(DeliveryError::new(true, problem));
             }
             parameters.add("SMTPUTF8");
         }
@@ -220,7 +219,7 @@ impl SmtpRelay {
         if !extensions.has_capability(EXT_START_TLS) {
             let reason = "does not offer STARTTLS, which is required because emails can contain sign-in links: enable TLS \
                        on the server, or set mail.plain = true and no mail.ca for a relay on a private network";
-            return Err(DeliveryError { is_final: true, problem: format!("{} {reason}", self.server) });
+            return Err(DeliveryError::new(true, format!("{} {reason}", self.server)));
         }
         let reply = client.cmd(b"STARTTLS\r\n").await.and_then(AssertReply::assert_positive_completion);
         reply.map_err(|e| self.command_error("rejected STARTTLS", e))?;
@@ -297,7 +296,7 @@ impl SmtpRelay {
     ) -> Result<(), DeliveryError> {
         if extensions.auth_mechanisms & AUTH_XOAUTH2 == 0 {
             let reason = "does not offer XOAUTH2: use mail.password_file instead of mail.oauth_token_url";
-            return Err(DeliveryError { is_final: true, problem: format!("{} {reason}", self.server) });
+            return Err(DeliveryError::new(true, format!("{} {reason}", self.server)));
         }
         let credentials = Zeroizing::new(format!("user={}\x01auth=Bearer {token}\x01\x01", self.user));
         let encoded = Zeroizing::new(STANDARD.encode(credentials.as_bytes()));
@@ -331,12 +330,13 @@ impl SmtpRelay {
         Err(DeliveryError {
             is_final: true,
             problem: format!("{} {reason} after the end of the message: {UNCONFIRMED_SUFFIX}", self.server),
+            is_unconfirmed: true,
         })
     }
 
     /// A transient error for a server that could not be reached.
     fn transient_error(&self, problem: &str) -> DeliveryError {
-        DeliveryError { is_final: false, problem: format!("{} {problem}", self.server) }
+        DeliveryError::new(false, format!("{} {problem}", self.server))
     }
 
     /// The failure of a command that the server refused or did not answer. Reply codes from 500 on are permanent (RFC 5321, section 4.2.1).
@@ -354,18 +354,14 @@ impl SmtpRelay {
             }
             other => (false, other.to_string()),
         };
+        // Reply code 530 also means that authentication is required, so only the text identifies this case.
         let hint = match words.contains("STARTTLS") && !self.has_ca {
             true if self.is_plain => "; to use STARTTLS, remove mail.plain",
             true => "; to use STARTTLS with a local server, set mail.ca to its CA certificate",
             false => "",
         };
-        DeliveryError { is_final, problem: format!("{} {what}: {words}{hint}", self.server) }
+        DeliveryError::new(is_final, format!("{} {what}: {words}{hint}", self.server))
     }
-}
-
-/// Whether a failed attempt ended after the whole message was transmitted, without a reply.
-pub(super) fn is_unconfirmed(problem: &str) -> bool {
-    problem.ends_with(UNCONFIRMED_SUFFIX)
 }
 
 fn new_client(stream: Box<dyn Stream>) -> Client {
@@ -425,6 +421,7 @@ impl Mail for Smtp {
                 None => Err(DeliveryError {
                     is_final: true,
                     problem: "no mail server is configured (mail.server)".to_owned(),
+                    is_unconfirmed: false,
                 }),
             }
         })

@@ -364,6 +364,15 @@ pub struct DeliveryError {
     pub is_final: bool,
     /// The error message, including any reply from the mail server.
     pub problem: String,
+    /// Whether the whole message was transmitted without a reply, so that it may have been delivered.
+    pub is_unconfirmed: bool,
+}
+
+impl DeliveryError {
+    /// The error for a mail that was certainly not delivered.
+    pub fn new(is_final: bool, problem: String) -> DeliveryError {
+        DeliveryError { is_final, problem, is_unconfirmed: false }
+    }
 }
 
 /// Authenticates hosts to each other with Kerberos tickets.

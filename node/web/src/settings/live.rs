@@ -176,7 +176,7 @@ impl Mail for LivePort<dyn Mail> {
         match relay {
             Ok(Some(relay)) => relay.send(message),
             Ok(None) => self.own.send(message),
-            Err(problem) => Box::pin(std::future::ready(Err(DeliveryError { is_final: true, problem }))),
+            Err(problem) => Box::pin(std::future::ready(Err(DeliveryError::new(true, problem)))),
         }
     }
 
