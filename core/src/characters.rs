@@ -78,7 +78,8 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
     if let Some(char) = outside_strings(line).or_else(control) {
         return format!("{message}: the line contains {}", SuspiciousChar(char));
     }
-    // In an array, the parser takes a hidden character for a value, and fails only at the next value.
+    // In an array, the parser takes a hidden character for a value, and fails only at the next value. Its errors
+    // have no kinds, so only the text identifies a missing comma.
     let has_content = |line: &&str| !matches!(line.trim_ascii().chars().next(), None | Some('#'));
     match text[..start]
         .lines()

@@ -12,8 +12,6 @@ use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, note_at, sniff, text};
 /// The realm that contains Keycloak's own administrators.
 pub const MASTER: &str = "master";
 const MAX_REALM_NAME_BYTES: usize = 64;
-/// The start of the parser's error for a key that an object has twice.
-const REPEATED_KEY: &str = "duplicate field";
 /// The endings of the keys whose values are booleans or numbers.
 #[rustfmt::skip]
 const TYPED_KEY_ENDINGS: [&str; 13] = [
@@ -107,15 +105,15 @@ fn parse(file: &InputFile) -> Result<Vec<Realm>, Note> {
 /// Keycloak uses the last value of a repeated key, and accepts booleans and numbers in quotes. Only a file that needs
 /// this is loaded as a JSON tree, which takes more memory.
 fn parse_leniently(file: &InputFile, text: &str, error: &serde_json::Error) -> Result<Vec<Realm>, Note> {
-    let cause = error.to_string();
-    if !error.is_data() || cause.starts_with(TOO_MANY) {
+    let cause = classify_data_error(error);
+    if !error.is_data() || cause == DataError::TooManyEntries {
         return Err(json_error(file, error));
     }
     let mut tree: Value = serde_json::from_str(text).map_err(|error| json_error(file, &error))?;
     unquote("", &mut tree);
     let tree = if tree.is_array() { tree } else { Value::Array(vec![tree]) };
     let BoundedList::<Realm>(mut realms) = serde_json::from_value(tree).map_err(|_| json_error(file, error))?;
-    realms.iter_mut().for_each(|realm| realm.repeats_key = cause.starts_with(REPEATED_KEY));
+    realms.iter_mut().for_each(|realm| realm.repeats_key = cause == DataError::RepeatedKey);
     Ok(realms)
 }
 
@@ -147,15 +145,32 @@ fn describe_content(text: &str) -> &'static str {
     }
 }
 
+/// Why well-formed JSON is not a realm.
+#[derive(PartialEq, Eq)]
+enum DataError {
+    TooManyEntries,
+    RepeatedKey,
+    Other,
+}
+
+/// `serde_json` reduces every data error to text, including those of our own deserializers.
+fn classify_data_error(error: &serde_json::Error) -> DataError {
+    match error.to_string() {
+        text if text.starts_with(TOO_MANY) => DataError::TooManyEntries,
+        text if text.starts_with("duplicate field") => DataError::RepeatedKey,
+        _ => DataError::Other,
+    }
+}
+
 /// The parser's own message is not used, because it can quote a secret.
 fn json_error(file: &InputFile, error: &serde_json::Error) -> Note {
     let location = format!("{}, line {}, column {}", file.name, error.line(), error.column());
     let message = match error.classify() {
-        Category::Data if error.to_string().starts_with(TOO_MANY) => too_many(),
-        Category::Data if error.to_string().starts_with(REPEATED_KEY) => {
-            "this key is repeated: remove one".to_owned()
-        }
-        Category::Data => format!("this value is not valid in a Keycloak realm export: {EXPORT_HINT}"),
+        Category::Data => match classify_data_error(error) {
+            DataError::TooManyEntries => too_many(),
+            DataError::RepeatedKey => "this key is repeated: remove one".to_owned(),
+            DataError::Other => format!("this value is not valid in a Keycloak realm export: {EXPORT_HINT}"),
+        },
         Category::Eof => "the file is incomplete: export or copy it again".to_owned(),
         Category::Syntax | Category::Io => "the file is not valid JSON: correct it, or export it again".to_owned(),
     };

@@ -61,6 +61,7 @@ fn load(file: &InputFile) -> Result<(String, Tables), Note> {
     let export: Export = serde_json::from_str(&text).map_err(|error| {
         // The parser's own message can quote a value, which may be a secret.
         let message = error.to_string();
+        // `serde_json` identifies a missing field only in its text.
         let missing = message.strip_prefix("missing field `").and_then(|rest| rest.split('`').next());
         let problem = match (error.classify(), missing) {
             (Category::Data, Some(column)) => format!("a row has no column {column}"),

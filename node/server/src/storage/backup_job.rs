@@ -1,6 +1,7 @@
 //! Writes and verifies one backup, for `symbolon backup` and for the schedule. The archive gets its final name only
 //! once it is complete. Errors are messages for the operator.
 
+use std::error::Error;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -189,11 +190,17 @@ impl Drop for BackupJob<'_> {
 }
 
 /// The message for a problem, with a hint if the disk is full.
-fn explain_error(problem: impl std::fmt::Display) -> String {
+fn explain_error(problem: impl Error + 'static) -> String {
     let mut message = problem.to_string();
-    if ["disk is full", "No space left"].iter().any(|sign| message.contains(sign)) {
+    if is_disk_full(&problem) {
         message += "\nNo backup was written. Both the data directory and the destination require free space equal to \
                     the size of the database";
     }
     message
+}
+
+fn is_disk_full(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::StorageFull)
+        || error.downcast_ref().and_then(rusqlite::Error::sqlite_error_code) == Some(rusqlite::ErrorCode::DiskFull)
+        || error.source().is_some_and(is_disk_full)
 }

@@ -6,6 +6,7 @@ use std::fmt;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::new_client;
 use symbolon_core::characters::SuspiciousChar;
+use symbolon_core::state::{Client, schema_of};
 use symbolon_server_base::config::text_files;
 
 use super::fill::next_placeholder;
@@ -100,11 +101,7 @@ impl RecipeValidator<'_> {
         let roles = recipe.role.iter().map(|role| &role.name);
         let mut seen = BTreeSet::new();
         for name in roles.chain(recipe.ask.keys()) {
-            // A name is a client field unless parsing a client with it fails with "unknown field".
-            let is_field = |name: &str| {
-                let error = new_client(&json!({ "client_name": "x", name: {} }));
-                !error.is_err_and(|error| error.problem.contains("unknown field"))
-            };
+            let is_field = |name: &str| schema_of::<Client>()["properties"].get(name).is_some();
             let is_taken = |name: &str| {
                 COMMON_VALUES.contains(&name)
                     || ["recipe", "client_id", "client_secret"].contains(&name)

@@ -8,7 +8,7 @@ use x509_cert::der::{Decode, Encode};
 use x509_cert::ext::pkix::BasicConstraints;
 use x509_cert::{Certificate, Version};
 
-use super::{TlsError, file_error, provider};
+use super::{TlsError, as_webpki_error, file_error, provider};
 use crate::pki::key_type;
 
 /// The error for the certificates in the file `cert` and the private key in the file `key`.
@@ -52,8 +52,9 @@ fn rejection_reason(der: &CertificateDer<'_>, certificate: &Certificate) -> Stri
                 for example by passing -extfile with a subjectAltName to `openssl x509 -req`"
             .to_owned();
     }
-    let reason = ParsedCertificate::try_from(der).err().map(|problem| problem.to_string()).unwrap_or_default();
-    match reason.contains("UnsupportedCriticalExtension") {
+    let problem = ParsedCertificate::try_from(der).err();
+    let reason = problem.as_ref().map(ToString::to_string).unwrap_or_default();
+    match matches!(problem.as_ref().and_then(as_webpki_error), Some(webpki::Error::UnsupportedCriticalExtension)) {
         true => "contains a certificate with an unknown critical extension: reissue it without that extension".into(),
         false => format!("contains a certificate that matches the key, but is invalid ({reason}): reissue it"),
     }

@@ -338,11 +338,18 @@ pub(crate) fn is_signed_at(
 
 /// Describes why rustls rejected a CA certificate, with a remedy if one is known.
 fn explain_ca_error(problem: &rustls::Error) -> String {
-    let text = problem.to_string();
-    match text.contains("UnsupportedCertVersion") {
-        true => "contains an X.509 version 1 certificate: reissue the CA certificate as version 3".to_owned(),
-        false => text,
+    match as_webpki_error(problem) {
+        Some(webpki::Error::UnsupportedCertVersion) => {
+            "contains an X.509 version 1 certificate: reissue the CA certificate as version 3".to_owned()
+        }
+        _ => problem.to_string(),
     }
+}
+
+/// The cause of a certificate error for which rustls has no variant of its own.
+fn as_webpki_error(problem: &rustls::Error) -> Option<&webpki::Error> {
+    let rustls::Error::InvalidCertificate(rustls::CertificateError::Other(other)) = problem else { return None };
+    other.0.downcast_ref()
 }
 
 /// The TLS configuration for peers. Without a CA file any certificate is accepted: frames between nodes are signed and
