@@ -42,6 +42,10 @@ async fn sign_ins_stay_local_and_name_only_known_users() {
         let response = Browser::new(&world).post("/ui/sign-in", &form).await;
         let entry = latest(&world, "login").await;
         assert_eq!(entry["request_id"], response.header("x-request-id"));
+        let search = format!("/api/admin/audit?subject={}", response.header("x-request-id"));
+        let found = world.json("GET", &search, None).await.expect(200).json();
+        let found = found["lines"].as_array().expect("lines");
+        assert!(found.contains(&entry) && found.iter().all(|line| line["request_id"] == entry["request_id"]));
         assert_eq!((&entry["address"], &entry["users"]), (&json!("127.0.0.1"), &users), "{entry}");
         assert!(entry["entry_id"].is_null(), "{entry}");
     }

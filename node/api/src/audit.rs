@@ -18,7 +18,7 @@ pub struct AuditQuery {
     pub cursor: Option<String>,
     /// Returns only entries with this actor. A user's entries include their sign-ins.
     pub actor: Option<String>,
-    /// Returns only entries about this user, group or app, or whose subject contains this text.
+    /// Returns only entries about this user, group, app or request ID, or whose subject contains this text.
     pub subject: Option<String>,
     /// Returns only entries by or about the user with this name or subject identifier.
     pub user: Option<String>,

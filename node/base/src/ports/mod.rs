@@ -184,7 +184,7 @@ pub struct AuditSearch {
     pub until_ms: Option<i64>,
     /// Only lines of this actor.
     pub actor: Option<String>,
-    /// Only lines whose subject contains this text, or that change an object with exactly this name.
+    /// Only lines whose subject contains this text, that change an object with this name, or with this request ID.
     pub subject: Option<String>,
     /// An alternative text that the line's subject may contain instead of `subject`.
     pub also: Option<String>,

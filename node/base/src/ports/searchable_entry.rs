@@ -36,6 +36,8 @@ pub struct SearchableEntry<'a> {
     pub written_ms: Option<i64>,
     pub entry_id: Option<String>,
     pub origin: Option<String>,
+    #[serde(borrow)]
+    request_id: Option<BorrowedStr<'a>>,
     session: Option<IgnoredAny>,
     refused: Option<IgnoredAny>,
     #[serde(borrow)]
@@ -203,6 +205,7 @@ impl SearchableEntry<'_> {
             self.searchable_texts().any(|topic| topic.contains(text)) || self.object_names().contains(&text)
         };
         query.subject.iter().chain(&query.also).any(|text| is_about(text))
+            || self.request_id.as_ref().is_some_and(|BorrowedStr(id)| query.subject.as_deref() == Some(&**id))
             || query.acting.as_deref() == Some(&*self.actor)
             || self.involves(&query.subject_users, &query.accounts)
     }

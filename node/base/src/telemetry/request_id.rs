@@ -9,6 +9,11 @@ use tracing::Span;
 pub struct RequestId([u8; 16]);
 
 impl RequestId {
+    /// Whether a text has the form of an ID.
+    pub fn is_well_formed(text: &str) -> bool {
+        text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
     /// The ID as text.
     pub fn as_str(&self) -> &str {
         str::from_utf8(&self.0).expect("hexadecimal digits are ASCII")

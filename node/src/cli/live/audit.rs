@@ -37,7 +37,7 @@ pub(in crate::cli) struct AuditArgs {
     /// their sign-ins.
     #[arg(long)]
     actor: Option<String>,
-    /// Show only entries about this user, group or app, or whose subject contains this text.
+    /// Show only entries about this user, group, app or request ID, or whose subject contains this text.
     #[arg(long)]
     subject: Option<String>,
     /// Show only entries by or about the user with exactly this name, former name or subject identifier.

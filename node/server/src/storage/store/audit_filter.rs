@@ -2,6 +2,7 @@
 //! new version of the block header.
 
 use symbolon_server_base::ports::{AuditSearch, SearchableEntry};
+use symbolon_server_base::telemetry::RequestId;
 
 /// The initial size of a filter, in words of 64 bits.
 const MAX_WORDS: usize = 8192;
@@ -110,7 +111,10 @@ impl SearchTerms {
             let texts = || query.subject.iter().chain(&query.also);
             let names = texts().chain(&query.subject_users).map(term(FilterField::Name));
             let actor = query.acting.iter().map(term(FilterField::Actor));
-            lists.push(texts().map(term(FilterField::Topic)).chain(names).chain(actor).collect());
+            // Request IDs are unique and would fill the filters, so a search for one reads every block in its period.
+            let request = query.subject.clone().filter(|text| RequestId::is_well_formed(text));
+            let request = request.map(|escaped| SearchTerm { escaped, bits: Vec::new() });
+            lists.push(texts().map(term(FilterField::Topic)).chain(names).chain(actor).chain(request).collect());
         }
         if query.failures {
             // This is the beginning of both the field `refused` and the action `refusals`.

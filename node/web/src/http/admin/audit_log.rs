@@ -91,7 +91,8 @@ pub(super) fn routes() -> Routes {
                 ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
                 (
                     "subject?",
-                    "Returns only entries about this user, group or app, or whose subject contains this text.",
+                    "Returns only entries about this user, group, app or request ID, or whose subject contains this \
+                     text.",
                     json!(""),
                 ),
                 ("user?", "Returns only entries by or about the user with this name or `sub`.", json!("")),
