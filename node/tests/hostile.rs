@@ -378,6 +378,7 @@ async fn log_contains_no_secret_at_any_level() {
     caller.ask("POST", "/api/auth/logout", &cookie_line, None).await;
     let headers = format!("Accept: text/html\r\nX-Request-Id: {secret}\r\n");
     let error_page = caller.ask("GET", &format!("/{secret}?code={secret}"), &headers, None).await;
+    caller.ask("GET", "/authorize", &headers, None).await;
     drop(process);
 
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
@@ -388,6 +389,7 @@ async fn log_contains_no_secret_at_any_level() {
     }
     let [change_id, error_id] = [&created, &error_page].map(|response| between(response, "x-request-id: ", "\r"));
     assert_ne!(change_id, error_id);
+    assert!(log.contains("request failed route=SignIn status=400"), "{log}");
     assert!(audit_log.contains(&format!(r#""request_id":"{change_id}""#)), "{audit_log}");
     assert!(error_page.contains(&format!("<code>{error_id}</code>")), "{error_page}");
     for (id, field) in [(change_id, "create_client"), (error_id, "status=404")] {

@@ -34,6 +34,10 @@ pub enum RouteGroup {
     Ops,
     Other,
     ForwardAuth,
+    /// The authorization endpoint and the sign-in pages.
+    SignIn,
+    /// All other pages.
+    Pages,
 }
 
 const ROUTES: [(RouteGroup, &str); 12] = [
@@ -89,6 +93,8 @@ impl RouteGroup {
             _ if path.starts_with("/api/auth/") => RouteGroup::Session,
             _ if path.starts_with("/api/admin/") => RouteGroup::Admin,
             _ if path.starts_with("/api/gossip/") => RouteGroup::Gossip,
+            _ if path == "/authorize" || path.starts_with("/ui/sign-in") => RouteGroup::SignIn,
+            _ if path.starts_with("/ui/") => RouteGroup::Pages,
             _ => RouteGroup::Other,
         }
     }
@@ -129,6 +135,8 @@ impl Metrics {
     /// Counts one request.
     pub fn record_request(&self, route: RouteGroup, status: u16, micros: u64) {
         let status_index = STATUSES.iter().position(|known| *known == status).unwrap_or(STATUSES.len() - 1);
+        // Only the log distinguishes these groups, because existing dashboards expect them under `other`.
+        let route = if matches!(route, RouteGroup::SignIn | RouteGroup::Pages) { RouteGroup::Other } else { route };
         let route_index = route as usize;
         self.requests[route_index][status_index]
             .get_or_init(|| {
