@@ -340,6 +340,23 @@ fn non_unicode_variable_is_reported_only_if_it_is_ours() {
     );
 }
 
+/// Pins a peer that does not know the node, and waits until the failed round is logged within its span.
+async fn expect_gossip_span(caller: &Caller, cookie_line: &str, log: &std::path::Path) {
+    let peer = TestNode::member().await;
+    let mut seed = peer.get("/api/gossip/kem-info").await.expect(200).json();
+    let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
+    seed.as_object_mut().expect("an object").retain(|name, _| fields.contains(&&**name));
+    let span = format!("gossip{{peer={} round=", seed["node_id"].as_str().expect("an ID"));
+    let pinned = caller.ask("POST", "/api/admin/nodes/seed", cookie_line, Some(seed)).await;
+    assert!(pinned.starts_with("HTTP/1.0 20"), "{pinned}");
+    let logged = async {
+        while !std::fs::read_to_string(log).expect("our file").contains(&span) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, logged).await.expect("a line has the span of the round");
+}
+
 #[tokio::test]
 async fn log_contains_no_secret_at_any_level() {
     let dir = directory();
@@ -375,6 +392,7 @@ async fn log_contains_no_secret_at_any_level() {
     caller.form("/token", &format!("{form}&grant_type=again")).await;
     caller.form("/revoke", &format!("client_id={id}&client_secret={secret}&token={token}")).await;
     let audit_log = caller.ask("GET", "/api/admin/audit", &cookie_line, None).await;
+    expect_gossip_span(&caller, &cookie_line, &dir.path().join("log")).await;
     caller.ask("POST", "/api/auth/logout", &cookie_line, None).await;
     let headers = format!("Accept: text/html\r\nX-Request-Id: {secret}\r\n");
     let error_page = caller.ask("GET", &format!("/{secret}?code={secret}"), &headers, None).await;
