@@ -2,6 +2,8 @@
 //! gives an error that names the fix.
 
 use std::fs::{self, Permissions};
+use std::io::Write;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
@@ -70,6 +72,18 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     fs::set_permissions(mounted.join("..data/secret"), Permissions::from_mode(0o644)).expect("our file");
     assert!(secret_text::read(&mounted.join("secret"), 100).is_ok());
     assert!(matches!(secret_text::read(&mounted.join("secret"), 10), Err(secret_text::SecretFileError::Long(10))));
+}
+
+#[test]
+fn secret_from_a_pipe_has_a_size_limit() {
+    let read = |length: usize| {
+        let (reader, mut writer) = std::io::pipe().expect("a pipe");
+        writer.write_all(&vec![b'x'; length]).expect("the pipe has room");
+        drop(writer);
+        secret_text::read(Path::new(&format!("/dev/fd/{}", reader.as_raw_fd())), 100).map(|secret| secret.len())
+    };
+    assert!(matches!(read(100), Ok(100)));
+    assert!(matches!(read(101), Err(secret_text::SecretFileError::Long(100))));
 }
 
 /// A certificate authority, a certificate that it signed, and that certificate's key.

@@ -138,10 +138,8 @@ pub fn load(path: &Path, key: Option<&ProtectionKey>, crypto: &Crypto) -> Result
     if mode & OTHERS_BITS != 0 {
         return Err(IdentityError::Mode { path: path.to_owned(), mode });
     }
-    if metadata.len() > MAX_FILE_BYTES {
-        return Err(IdentityError::Damaged { path: path.to_owned() });
-    }
-    parse(path, &Zeroizing::new(fs::read(path).map_err(io)?), key, crypto)
+    let bytes = secret_text::read_limited(path, MAX_FILE_BYTES).map_err(io)?;
+    parse(path, &bytes.ok_or_else(|| IdentityError::Damaged { path: path.to_owned() })?, key, crypto)
 }
 
 /// The identity in the bytes of the file at `path`.

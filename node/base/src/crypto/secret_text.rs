@@ -2,6 +2,7 @@
 //! secret.
 
 use std::fs;
+use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -86,10 +87,18 @@ pub fn read_raw(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, Secre
     if metadata.is_file() && mode & 0o007 != 0 && !is_mounted(path, mode) {
         return Err(SecretFileError::Mode(mode));
     }
-    if metadata.len() > max_bytes {
-        return Err(SecretFileError::Long(max_bytes));
-    }
-    Ok(Zeroizing::new(fs::read(path)?))
+    read_limited(path, max_bytes)?.ok_or(SecretFileError::Long(max_bytes))
+}
+
+/// Reads a file, or returns `None` if it exceeds `max_bytes`. The limit applies while reading, because pipes and
+/// devices report a length of zero.
+pub(crate) fn read_limited(path: &Path, max_bytes: u64) -> std::io::Result<Option<Zeroizing<Vec<u8>>>> {
+    let file = fs::File::open(path)?;
+    // A buffer that grows would leave copies of the secret in freed memory.
+    let capacity = file.metadata()?.len().max(MAX_PASSWORD_BYTES as u64).min(max_bytes) + 1;
+    let mut bytes = Zeroizing::new(Vec::with_capacity(capacity as usize));
+    let length = file.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes)?;
+    Ok((length as u64 <= max_bytes).then_some(bytes))
 }
 
 /// Whether the file is a secret of a container: nobody can write it, or it is where Docker and Kubernetes mount

@@ -146,11 +146,8 @@ pub(crate) fn find_leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateD
 
 /// Reads a text file, dropping a byte order mark and decoding UTF-16 if an editor saved it that way.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
-    let length = std::fs::metadata(path).map_err(|e| e.to_string())?.len();
-    if length > MAX_BYTES {
-        return Err(format!("is larger than {MAX_BYTES} bytes"));
-    }
-    let bytes = Zeroizing::new(std::fs::read(path).map_err(|e| e.to_string())?);
+    let bytes = secret_text::read_limited(path, MAX_BYTES).map_err(|e| e.to_string())?;
+    let bytes = bytes.ok_or_else(|| format!("is larger than {MAX_BYTES} bytes"))?;
     if is_der_request(&bytes) {
         return Err(CSR_ERROR.to_owned());
     }
