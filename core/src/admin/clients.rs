@@ -556,12 +556,12 @@ fn not_found(id: &str) -> Refusal {
 
 impl std::fmt::Debug for ClientOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Given").field("id", &self.id).finish_non_exhaustive()
+        f.debug_struct("ClientOptions").field("id", &self.id).finish_non_exhaustive()
     }
 }
 
 impl std::fmt::Debug for NewClientCredentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Created").field("id", &self.id).finish_non_exhaustive()
+        f.debug_struct("NewClientCredentials").field("id", &self.id).finish_non_exhaustive()
     }
 }

@@ -248,6 +248,6 @@ impl std::fmt::Debug for LogIn {
 
 impl std::fmt::Debug for IssuedSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("LoggedIn").field("session", &self.session).finish_non_exhaustive()
+        f.debug_struct("IssuedSession").field("session", &self.session).finish_non_exhaustive()
     }
 }

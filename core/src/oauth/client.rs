@@ -108,7 +108,7 @@ impl ClientRequest {
 
 impl std::fmt::Debug for AuthorizationHeader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Header")
+        f.write_str("AuthorizationHeader")
     }
 }
 

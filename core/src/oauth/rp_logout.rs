@@ -237,7 +237,7 @@ impl IdTokenHint<'_> {
 
 impl std::fmt::Debug for FindLogoutRedirect {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("FindWayBack")
+        f.write_str("FindLogoutRedirect")
     }
 }
 

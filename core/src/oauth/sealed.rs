@@ -247,6 +247,6 @@ impl PayloadKind {
 
 impl std::fmt::Debug for DecryptCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Opened")
+        f.write_str("DecryptCache")
     }
 }

@@ -259,7 +259,7 @@ impl GrantedTokens {
 
 impl std::fmt::Debug for GrantedTokens {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Issued").field("scope", &self.claims.scope).finish_non_exhaustive()
+        f.debug_struct("GrantedTokens").field("scope", &self.claims.scope).finish_non_exhaustive()
     }
 }
 

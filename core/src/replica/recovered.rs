@@ -291,7 +291,7 @@ impl FromIterator<Row> for RecoveredRows {
 /// Shows sizes only: rows hold secrets.
 impl fmt::Debug for RecoveredRows {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Recovered")
+        f.debug_struct("RecoveredRows")
             .field("cells", &self.cells.len())
             .field("entries", &self.entries.len())
             .finish_non_exhaustive()

@@ -219,6 +219,6 @@ impl fmt::Debug for ClientSecret {
 
 impl fmt::Debug for PreviousSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("FormerSecret")
+        f.write_str("PreviousSecret")
     }
 }

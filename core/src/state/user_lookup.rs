@@ -284,6 +284,6 @@ fn extract_email(profile: &[u8]) -> Option<(&str, bool)> {
 /// Shows only the size, because the names are personal data.
 impl fmt::Debug for UserNameIndex {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Aliases({})", self.0.len())
+        write!(f, "UserNameIndex({})", self.0.len())
     }
 }

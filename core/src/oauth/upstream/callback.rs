@@ -257,6 +257,6 @@ fn form_urlencoded(pairs: &[(&str, &str)]) -> Zeroizing<String> {
 
 impl std::fmt::Debug for UpstreamCallback {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "ComeBack({})", self.upstream)
+        write!(f, "UpstreamCallback({})", self.upstream)
     }
 }

@@ -136,6 +136,6 @@ fn prompt_values(metadata: &Metadata, fresh: &Reauthentication) -> Vec<&'static 
 /// Prints neither the address nor the cookie: both carry secrets.
 impl std::fmt::Debug for UpstreamRedirect {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Left")
+        f.write_str("UpstreamRedirect")
     }
 }
