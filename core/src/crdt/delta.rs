@@ -11,6 +11,9 @@ use super::store::DottedStore;
 use super::vector::VersionVector;
 use crate::mutants::{Mutant, enforce};
 
+/// A cut of at most this many cells always lists their keys.
+const SMALL_CUT_CELLS: usize = 512;
+
 /// A delta for one peer, cut from one view of the store. The cut keeps that view, so it can produce its parts, also
 /// repeatedly, while the store changes. Cloning is O(1) except for the list of changed keys.
 #[derive(Clone)]
@@ -26,6 +29,8 @@ pub struct DeltaCut<K: Ord + Clone, V: Clone> {
 enum CutKeys<K> {
     /// These cells, sorted by key: the peer's vector does not cover their contexts.
     Listed(Vec<K>),
+    /// The same cells as `Listed`, when they are most of the store. Skipping the others is then cheaper than a list.
+    Uncovered { count: usize },
     /// Every cell (a full sync). The peer has not seen some removals whose cells were dropped here since, so the
     /// changed cells alone would not convey these removals.
     Everything,
@@ -71,8 +76,19 @@ pub struct Changes<K> {
 impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> DeltaCut<K, V> {
         let is_incremental = enforce(Mutant::NoFullSync, peer.covers(view.floor()));
-        let selection = if is_incremental { CutKeys::Listed(view.uncovered_keys(peer)) } else { CutKeys::Everything };
+        let selection = if is_incremental { Self::select_uncovered(&view, peer) } else { CutKeys::Everything };
         DeltaCut { view, selection, base: peer.clone(), part_ends: Vec::new() }
+    }
+
+    fn select_uncovered(view: &DottedStore<K, V>, peer: &VersionVector) -> CutKeys<K> {
+        let max_listed = SMALL_CUT_CELLS.max(view.len() / 2);
+        if view.vector().count_ops_beyond(peer) > max_listed as u64 {
+            let count = view.iter().filter(|(_, cell)| !cell.is_covered_by(peer)).count();
+            if count > max_listed {
+                return CutKeys::Uncovered { count };
+            }
+        }
+        CutKeys::Listed(view.uncovered_keys(peer))
     }
 
     /// The peer's vector that this delta was cut for. The cut leaves out every op that this vector covers. A receiver
@@ -105,6 +121,7 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
     pub fn cell_count(&self) -> usize {
         match &self.selection {
             CutKeys::Listed(keys) => keys.len(),
+            CutKeys::Uncovered { count } => *count,
             CutKeys::Everything => self.view.len(),
         }
     }
@@ -175,9 +192,10 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
                 let from = start.map_or(0, |start| keys.partition_point(|key| key <= start));
                 Box::new(keys[from..].iter().filter_map(|key| Some((key, self.view.get(key)?))))
             }
-            CutKeys::Everything => {
+            CutKeys::Uncovered { .. } | CutKeys::Everything => {
                 let from = start.map_or(Bound::Unbounded, Bound::Excluded);
-                Box::new(self.view.range::<K>((from, Bound::Unbounded)))
+                let cells = self.view.range::<K>((from, Bound::Unbounded));
+                Box::new(cells.filter(move |(_, cell)| self.is_full() || !cell.is_covered_by(&self.base)))
             }
         }
     }

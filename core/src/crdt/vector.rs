@@ -108,6 +108,11 @@ impl VersionVector {
         self.zip_with(base).filter(|(_, seq, base)| seq > base).map(|(replica, seq, _)| (replica, seq)).collect()
     }
 
+    /// An upper bound on the number of ops that this vector covers and `base` does not.
+    pub(crate) fn count_ops_beyond(&self, base: &VersionVector) -> u64 {
+        self.zip_with(base).map(|(_, seq, base)| seq.saturating_sub(base)).fold(0, u64::saturating_add)
+    }
+
     /// Each entry of this vector with the other vector's sequence number for the same author. Takes one walk through
     /// both.
     fn zip_with<'a>(&'a self, other: &'a VersionVector) -> impl Iterator<Item = (ReplicaId, u64, u64)> + 'a {
