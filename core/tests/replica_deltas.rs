@@ -122,6 +122,69 @@ fn joining_node_catches_up_in_parts_during_writes() {
     assert!(sent < 3 * content, "{sent} bytes for about {content} of content");
 }
 
+/// Two nodes with this many scopes, and a third that starts to catch up. Both ends of each link open rounds.
+fn start_catching_up(scopes: usize) -> Cluster {
+    let mut cluster = Cluster::of(3);
+    cluster.kill(2);
+    define_many(&mut cluster, 0, 0..scopes);
+    cluster.run_ms(1_000);
+    for index in 0..2 {
+        let mut config = (*cluster.nodes[index].config).clone();
+        config.gossip.part_cells = 50;
+        cluster.reconfigure(index, config);
+    }
+    cluster.weather = Some(FaultProfile::new(1, 0, 0, 100));
+    cluster.boot(2).expect("its disk is intact");
+    cluster
+}
+
+fn count_cells_sent_to_third_node(cluster: &mut Cluster) -> [u64; 2] {
+    let third = cluster.replica_id(2).node;
+    [0, 1].map(|index| cluster.stats(index).peers[&third].cells_out)
+}
+
+#[test]
+fn large_delta_is_sent_once_although_two_peers_offer_it() {
+    let mut cluster = start_catching_up(2_000);
+    let before: u64 = count_cells_sent_to_third_node(&mut cluster).iter().sum();
+    for n in 0..20 {
+        cluster.define_scope(n % 2, &format!("more-{n}"));
+        cluster.run_ms(300);
+    }
+    cluster.run_ms(10_000);
+    cluster.assert_converged();
+    let sent = count_cells_sent_to_third_node(&mut cluster).iter().sum::<u64>() - before;
+    assert!(sent < 3_000, "{sent} cells");
+}
+
+#[test]
+fn large_deltas_in_both_directions_do_not_wait_for_the_interval() {
+    let mut cluster = Cluster::of(2);
+    cluster.split(0, 1, true);
+    for index in 0..2 {
+        let mut config = (*cluster.nodes[index].config).clone();
+        config.gossip.part_cells = 10;
+        cluster.reconfigure(index, config);
+        define_many(&mut cluster, index, index * 500..(index + 1) * 500);
+    }
+    cluster.split(0, 1, false);
+    cluster.weather = Some(FaultProfile::new(1, 0, 0, 20));
+    cluster.run_ms(10_000);
+    cluster.assert_converged();
+}
+
+#[test]
+fn paused_delta_resumes_when_the_other_peer_stops() {
+    for stopped in 0..2 {
+        let mut cluster = start_catching_up(2_000);
+        cluster.run_ms(2_000);
+        assert!(cluster.nodes[2].view.get::<Scope>("scope-001999").is_none());
+        cluster.kill(stopped);
+        cluster.run_ms(15_000);
+        assert!(cluster.nodes[2].view.get::<Scope>("scope-001999").is_some(), "{stopped}");
+    }
+}
+
 #[test]
 fn interrupted_transfer_resumes_at_the_failed_part() {
     const SCOPES: usize = 13_000;

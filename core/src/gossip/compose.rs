@@ -13,7 +13,7 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::mark::Mark;
-use crate::wire::message::{Message, RawRecord, WireEntry};
+use crate::wire::message::{DeltaPart, Message, RawRecord, WireEntry};
 
 /// The most records in a frame that also carries the list of record versions, so that the records, the list and a part of a delta
 /// always fit into one frame.
@@ -64,17 +64,28 @@ impl Peer {
         if trigger(Mutant::CellsOvertakeRevocations, lacks_cells) {
             self.known.arrivals = self.known.arrivals_acked;
         }
-        self.compose(local)
+        self.refresh_outgoing(local);
+        let is_pulled = self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_pulled(local.now));
+        self.compose_message(local, is_pulled)
     }
 
-    /// Builds the next message to this peer, with a summary of its contents.
+    /// Builds the next reply to this peer, with a summary of its contents.
     pub fn compose(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         self.refresh_outgoing(local);
+        if let Some(outgoing) = self.known.outgoing.as_mut().filter(|_| !self.known.may_miss_replies) {
+            outgoing.expect_pull(local.now.after(local.view.config.gossip.round_timeout));
+        }
+        self.compose_message(local, false)
+    }
+
+    fn compose_message(&mut self, local: &LocalState<'_>, omits_cells: bool) -> (Message, SentSummary) {
+        let omits_cells = omits_cells
+            || (self.known.wants_pause && self.known.outgoing.as_ref().is_some_and(OutgoingDelta::is_large));
         let max_cells = local.view.config.gossip.part_cells.min(self.part_cells);
         let max_bytes = self.known.window.bytes();
         self.last_cut.record_part_bytes(max_bytes);
-        let mut part =
-            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
+        let sending = self.known.outgoing.as_mut().filter(|_| !omits_cells);
+        let mut part = sending.and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
         mutate!(MovingView, {
             if let Some(part) = &mut part {
                 let now = |key| local.view.cells.get(key).cloned();
@@ -112,7 +123,7 @@ impl Peer {
             changes,
             digest,
             buckets: if self.diverged { local.view.cells.buckets().to_vec() } else { Vec::new() },
-            part,
+            part: part.or_else(|| omits_cells.then(DeltaPart::placeholder)),
             want: self.known.staging.as_ref().map(|staging| (staging.number, staging.next)),
             records,
             record_digest: local.record_digest,
@@ -167,9 +178,11 @@ impl Peer {
         let Some(theirs) = self.vector().cloned() else {
             return;
         };
+        // A pulled delta stays after its last part, which a new cut could overtake. The peer would discard all parts.
         let obsolete = |outgoing: &OutgoingDelta| {
             theirs.covers(outgoing.vector())
-                || outgoing.is_sent()
+                || (outgoing.is_sent() && !outgoing.is_pulled(local.now))
+                || outgoing.is_mostly_redundant(&theirs)
                 || outgoing.number < self.known.acknowledged
                 || outgoing.is_stuck(local.now)
         };
@@ -190,7 +203,8 @@ impl Peer {
                 let root = local.view.cells.root();
                 let number =
                     self.last_cut.assign_number(local.number, &theirs, self.part_cells, self.known.window.bytes());
-                self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, local.now));
+                let part_cells = local.view.config.gossip.part_cells;
+                self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, part_cells, local.now));
             }
         }
     }

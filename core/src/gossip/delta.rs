@@ -23,6 +23,16 @@ pub const DELTA_STALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// round is allowed to.
 const SMALL_PART_CELLS: usize = 64;
 
+/// A delta with more cells than this is large: both sides avoid transferring it twice. For a smaller one, a duplicate
+/// costs less than the wait for a message that may be lost.
+const LARGE_DELTA_CELLS: usize = 256;
+/// The sender also treats a delta of more parts than this as large, which matters only if parts are configured small.
+const LARGE_DELTA_PARTS: usize = 8;
+
+/// How long a large delta may wait for another peer's, so that a slow or malicious peer cannot block the others. It is
+/// shorter than [`DELTA_STALL_TIMEOUT`].
+const MAX_PAUSE: Duration = Duration::from_secs(60);
+
 /// The result of receiving a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartOutcome {
@@ -46,6 +56,11 @@ pub struct OutgoingDelta {
     confirmed: usize,
     /// Whether the next part was sent before, and did not arrive.
     is_lost: bool,
+    is_large: bool,
+    /// Until this time, the peer is expected to request the next part itself.
+    pulled_until: Option<Tick>,
+    /// The number of cells that no part has included yet.
+    unsent_cells: usize,
     /// The time of the last progress.
     last_progress: Tick,
     /// The peer's vector when the delta was cut. Ops beyond it need a signed mark.
@@ -60,9 +75,22 @@ impl OutgoingDelta {
         digest: Digest,
         cut: DeltaCut<CellId, Value>,
         base: VersionVector,
+        part_cells: usize,
         now: Tick,
     ) -> OutgoingDelta {
-        OutgoingDelta { number, digest, next: 0, confirmed: 0, is_lost: false, last_progress: now, base, cut }
+        OutgoingDelta {
+            number,
+            digest,
+            next: 0,
+            confirmed: 0,
+            is_lost: false,
+            is_large: cut.cell_count() > LARGE_DELTA_CELLS.min(part_cells.saturating_mul(LARGE_DELTA_PARTS)),
+            pulled_until: None,
+            unsent_cells: cut.cell_count(),
+            last_progress: now,
+            base,
+            cut,
+        }
     }
 
     /// The version vector of the view.
@@ -75,6 +103,45 @@ impl OutgoingDelta {
         self.cut.is_finished() && self.next >= self.cut.parts_produced()
     }
 
+    pub(super) fn is_large(&self) -> bool {
+        self.is_large
+    }
+
+    /// Whether the parts travel only in replies. Both nodes open rounds, and each part would otherwise be sent in both.
+    pub(super) fn is_pulled(&self, now: Tick) -> bool {
+        self.pulled_until.is_some_and(|until| now < until)
+    }
+
+    /// Leaves it to the peer to request the parts of a large delta, until the given time.
+    pub(super) fn expect_pull(&mut self, until: Tick) {
+        self.pulled_until = self.is_large().then_some(until);
+    }
+
+    /// Applies the `want` field of the peer's message. Returns true if the peer has received more parts than before.
+    pub(super) fn apply_want(&mut self, message: &message::Message, now: Tick) -> bool {
+        let is_request = message.answers.is_none();
+        if !is_request && self.is_pulled(now) {
+            return false; // The part that this reply asks for may be in transit.
+        }
+        let wanted = message.want.filter(|(number, _)| *number == self.number);
+        let has_progressed = wanted.is_some_and(|(_, next)| self.resume(next, now));
+        if wanted.is_none() || message.resync {
+            self.pulled_until = None;
+        } else if is_request && self.is_large() {
+            // The peer's last round succeeded, so this request has merely crossed the part that it asks for.
+            self.is_lost = false;
+        }
+        has_progressed
+    }
+
+    /// Whether the peer has received so much from other nodes that a new cut is far smaller than the rest of this one.
+    pub(super) fn is_mostly_redundant(&self, theirs: &VersionVector) -> bool {
+        self.is_large()
+            && !self.base.covers(theirs)
+            && theirs.covers(self.cut.floor())
+            && self.vector().count_ops_beyond(theirs) < self.unsent_cells as u64 / 2
+    }
+
     /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
     pub fn next_part(
         &mut self,
@@ -85,7 +152,9 @@ impl OutgoingDelta {
         let cells = cells.clamp(1, MAX_PART_CELLS);
         let mut fresh = None;
         while self.cut.parts_produced() <= self.next {
-            fresh = Some(self.cut.next_part(cells, cell_size, bytes)?);
+            let part = self.cut.next_part(cells, cell_size, bytes)?;
+            self.unsent_cells = self.unsent_cells.saturating_sub(part.cells.len());
+            fresh = Some(part);
         }
         let part = fresh.or_else(|| self.cut.part(self.next))?;
         let first = self.next == 0;
@@ -149,6 +218,8 @@ pub struct IncomingDelta {
     /// The index of the expected part.
     pub next: u32,
     started: Tick,
+    /// When the staged cells first exceeded [`LARGE_DELTA_CELLS`].
+    large_since: Option<Tick>,
     last_progress: Tick,
     vector: VersionVector,
     floor: VersionVector,
@@ -182,6 +253,7 @@ impl IncomingDelta {
             number,
             next: 0,
             started: now,
+            large_since: None,
             last_progress: now,
             vector,
             floor: VersionVector::new(),
@@ -225,9 +297,22 @@ impl IncomingDelta {
             return Err(Reject::Oversized);
         }
         self.cells.extend(part.cells);
+        if self.cells.len() > LARGE_DELTA_CELLS {
+            self.large_since.get_or_insert(now);
+        }
         self.next += 1;
         self.last_progress = now;
         Ok(if part.last { PartOutcome::Last } else { PartOutcome::Part })
+    }
+
+    /// When the delta turned out to be large, if a part has arrived within `timeout`.
+    pub(super) fn active_large_since(&self, timeout: Duration, now: Tick) -> Option<Tick> {
+        self.large_since.filter(|_| now.since(self.last_progress) < timeout)
+    }
+
+    /// Whether this delta may wait for another peer's.
+    pub(super) fn may_pause(&self, now: Tick) -> bool {
+        self.large_since.is_some_and(|since| now.since(since) < MAX_PAUSE)
     }
 
     /// Returns true if no part has arrived for `DELTA_STALL_TIMEOUT`.

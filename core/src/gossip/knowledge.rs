@@ -32,6 +32,10 @@ pub(super) struct PeerKnowledge {
     pub purge_mark: Option<Wall>,
     /// The delta that is being sent.
     pub outgoing: Option<OutgoingDelta>,
+    /// True if the peer's last message asked this node to pause a large delta.
+    pub wants_pause: bool,
+    /// True if the peer's last message set `resync`, so that our replies may not be reaching it.
+    pub may_miss_replies: bool,
     /// The delta that is being received.
     pub staging: Option<IncomingDelta>,
     /// The records that the peer has, by node and version.

@@ -239,8 +239,20 @@ impl Peer {
             self.idle_continuations = 0;
             return false;
         }
+        if !has_updates && self.is_pulling_the_rest(view, round.sent) {
+            return false;
+        }
         self.idle_continuations = self.idle_continuations.saturating_add(1);
         has_updates || self.idle_continuations <= 3
+    }
+
+    /// Whether the peer's own rounds are fetching a large delta, and a round of this node would add nothing to them.
+    fn is_pulling_the_rest(&self, view: &View, now: Tick) -> bool {
+        let pulled = self.known.outgoing.as_ref().filter(|outgoing| outgoing.is_pulled(now));
+        pulled.zip(self.vector()).is_some_and(|(outgoing, theirs)| !theirs.covers(outgoing.vector()))
+            && self.known.arrivals_acked >= view.entries.arrivals_end()
+            && self.known.staging.is_none()
+            && self.has_sent_all(view)
     }
 
     /// Whether this round left something to send, in either direction.
@@ -288,10 +300,8 @@ impl Peer {
         }
         let acknowledged = self.known.acknowledged;
         self.known.sent_vectors.retain(|(sent_number, _)| *sent_number >= acknowledged);
-        if let (Some((delta, next)), Some(outgoing)) = (message.want, self.known.outgoing.as_mut())
-            && outgoing.number == delta
-            && outgoing.resume(next, now)
-        {
+        (self.known.wants_pause, self.known.may_miss_replies) = (message.wants_pause, message.resync);
+        if self.known.outgoing.as_mut().is_some_and(|outgoing| outgoing.apply_want(message, now)) {
             self.known.window.record_ack(now);
             self.idle_continuations = 0;
         }

@@ -14,7 +14,7 @@ use super::{ExchangeId, Stats};
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
 use crate::mutants::{Mutant, mutate, trigger};
-use crate::state::View;
+use crate::state::{Activity, View};
 use crate::time::Tick;
 use crate::wire::message::Nonce;
 
@@ -221,8 +221,19 @@ impl Gossip {
             peer.known.list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
             peer.not_before = now.after(backoff);
-            peer.rewind_outgoing();
+            peer.rewind_outgoing(now);
         }
+    }
+
+    /// Whether to ask this peer to pause its large delta. Every peer offers a node that is catching up nearly the same
+    /// cells, so only the peer that was fastest at first continues.
+    pub(crate) fn should_pause_delta(&self, node: NodeId, view: &View, now: Tick) -> bool {
+        let timeout = view.config.gossip.round_timeout;
+        let rank = |peer: &Peer| Some((peer.known.staging.as_ref()?.active_large_since(timeout, now)?, peer.node));
+        let staging = self.peers.get(&node).and_then(|peer| peer.known.staging.as_ref());
+        staging.is_some_and(|staging| staging.may_pause(now))
+            && !view.may(Activity::Validate)
+            && self.peers.values().filter_map(rank).min().is_some_and(|(_, first)| first != node)
     }
 
     /// The peers whose open round has timed out.
@@ -348,8 +359,8 @@ impl Peer {
         self.open_round.is_none() && self.not_before <= now
     }
 
-    fn rewind_outgoing(&mut self) {
-        if let Some(outgoing) = self.known.outgoing.as_mut() {
+    fn rewind_outgoing(&mut self, now: Tick) {
+        if let Some(outgoing) = self.known.outgoing.as_mut().filter(|outgoing| !outgoing.is_pulled(now)) {
             outgoing.rewind_last_part();
         }
     }

@@ -254,7 +254,8 @@ impl Replica {
             peer.compare_digests(local, comparison);
             let (message, sent) = peer.compose(local);
             peer.assume_delivered(local, sent);
-            Some(Message { answers: Some(nonce), is_absent: replica.is_absent(), ..message })
+            let wants_pause = replica.gossip.should_pause_delta(node, local.view, local.now);
+            Some(Message { answers: Some(nonce), wants_pause, is_absent: replica.is_absent(), ..message })
         });
         self.after_comparison(node);
         if self.questions.awaits_acks() {
@@ -336,7 +337,9 @@ impl Replica {
             return;
         };
         let durable = self.journal.durable().clone();
-        let sealed = self.seal_message(node, Purpose::Sync, &Message { is_absent: self.is_absent(), ..message });
+        let wants_pause = self.gossip.should_pause_delta(node, &durable, self.clock.tick());
+        let message = Message { wants_pause, is_absent: self.is_absent(), ..message };
+        let sealed = self.seal_message(node, Purpose::Sync, &message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
             return self.round_failed(node, None);
         };

@@ -88,6 +88,8 @@ pub struct Message {
     pub audit_entries: Vec<(u64, TimedAuditEntry)>,
     /// The number of the receiver's last audit entry that the sender has stored, or 0.
     pub audit_stored: u64,
+    /// True if the receiver should pause its large delta, because the sender is receiving one from another peer.
+    pub wants_pause: bool,
 }
 
 /// An expiring entry in a gossip message.
@@ -124,6 +126,20 @@ pub struct DeltaPart {
     pub marks: Vec<Mark>,
     /// The cells.
     pub cells: Vec<(CellId, Cell<Value>)>,
+}
+
+impl DeltaPart {
+    /// A part that every receiver ignores as out of order. A message without any part would abandon the delta.
+    pub(crate) fn placeholder() -> DeltaPart {
+        DeltaPart {
+            index: u32::MAX,
+            last: false,
+            full: false,
+            floor: Vec::new(),
+            marks: Vec::new(),
+            cells: Vec::new(),
+        }
+    }
 }
 
 /// The body of a packet.
@@ -298,6 +314,7 @@ fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable
         is_membership_only,
         audit_entries,
         audit_stored,
+        wants_pause,
     } = message;
     let optional = [
         *resync,
@@ -315,6 +332,7 @@ fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable
         *is_membership_only,
         !audit_entries.is_empty(),
         *audit_stored > 0,
+        *wants_pause,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
     e.u8(0)?.u64(*number)?;
@@ -373,7 +391,12 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTabl
     if let Some(nonce) = answers {
         e.u8(18)?.bytes(nonce)?;
     }
-    let flags = [(20, message.has_more_arrivals), (21, message.is_absent), (22, message.is_membership_only)];
+    let flags = [
+        (20, message.has_more_arrivals),
+        (21, message.is_absent),
+        (22, message.is_membership_only),
+        (25, message.wants_pause),
+    ];
     flags.into_iter().filter(|(_, is_set)| *is_set).try_for_each(|(key, _)| e.u8(key)?.bool(true)?.ok())?;
     if !message.audit_entries.is_empty() {
         e.u8(23)?.array(message.audit_entries.len() as u64)?;
@@ -484,6 +507,7 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             22 => message.is_membership_only = d.bool()?,
             23 => message.audit_entries = list(d, MAX_AUDIT_ENTRIES, read_audit_entry)?,
             24 => message.audit_stored = d.u64()?,
+            25 => message.wants_pause = d.bool()?,
             _ => return Ok(false),
         }
         Ok(true)
