@@ -106,6 +106,7 @@ pub enum Mutant {
     VectorReadLate,
     NeedlessDeltaAwaited,
     CutsShareANumber,
+    CompressedCellsDropped,
     // Incarnations, peers and rounds.
     IncarnationKept,
     FormerIncarnationAcknowledges,

@@ -36,6 +36,7 @@ mod envelope_packet;
 mod envelope_python;
 mod envelope_replay;
 mod forward_auth;
+mod gossip_compression;
 mod gossip_rounds;
 mod imported_factors;
 mod imported_hashes;

@@ -58,8 +58,7 @@ pub fn deletable_before(view: &View, clock: Wall) -> Wall {
 
 /// Whether both this node and the peer replicate audit entries.
 pub fn is_supported(view: &View, peer: NodeId) -> bool {
-    view.supports(Capability::AUDIT_LOG)
-        && view.nodes.get(&peer).is_some_and(|record| record.capabilities.contains(&Capability::AUDIT_LOG))
+    view.shares_capability(peer, Capability::AUDIT_LOG)
 }
 
 /// The state of the repair of one peer.

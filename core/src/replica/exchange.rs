@@ -353,7 +353,11 @@ impl Replica {
     }
 
     pub(super) fn seal_message(&self, to: NodeId, purpose: Purpose, message: &Message) -> Option<(Vec<u8>, Nonce)> {
-        self.seal_frame(to, purpose, message::encode_message(message))
+        let body = match self.journal.durable().shares_capability(to, Capability::COMPRESSION) {
+            true => message::encode_compressed_message(message),
+            false => message::encode_message(message),
+        };
+        self.seal_frame(to, purpose, body)
     }
 
     /// Calls `act` with the durable state, as rounds describe it.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::crdt::NodeId;
 use crate::state::View;
 
 /// A feature that older builds lack. Its number is part of the wire format and never changes.
@@ -87,6 +88,9 @@ impl Capability {
     /// The node exchanges replicated audit entries.
     pub const AUDIT_LOG: Capability = Capability(27);
 
+    /// The node reads compressed delta parts and audit queries.
+    pub const COMPRESSION: Capability = Capability(46);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -116,6 +120,7 @@ impl Capability {
         Self::CLAIM_MAPPINGS,
         Self::ROLE_GROUPS,
         Self::AUDIT_LOG,
+        Self::COMPRESSION,
     ];
 }
 
@@ -123,6 +128,12 @@ impl View {
     /// Whether this node's build has the capability.
     pub fn supports(&self, capability: Capability) -> bool {
         !self.config.without.capabilities.contains(&capability.0)
+    }
+
+    /// Whether this node has the capability, and the peer announces it too.
+    pub fn shares_capability(&self, peer: NodeId, capability: Capability) -> bool {
+        self.supports(capability)
+            && self.nodes.get(&peer).is_some_and(|record| record.capabilities.contains(&capability))
     }
 
     /// The capabilities that this node announces.

@@ -6,6 +6,7 @@ use minicbor::Decoder;
 use minicbor::data::Type;
 
 use super::cell::{ReplicaTable, read_cell, read_key, read_replica_index, read_seq, write_cell, write_key};
+use super::compression::{COMPRESSED_COLLECTIONS, compress, decompress};
 use super::mark::{Mark, read_mark, write_mark};
 use crate::codec::{
     Enc, EncodeResult, WireFault, decode_with, encode_into, encode_with, expect_array_len, list, read_array_len,
@@ -18,6 +19,7 @@ use crate::config::{
 use crate::crdt::{BUCKETS, Cell, Digest, Epoch, Incarnation, NodeId, ReplicaId, Span};
 use crate::crypto::{Secret32, Signature};
 use crate::fault::Reject;
+use crate::mutants::mutate;
 use crate::state::{CellId, EntryKind, EntryValue, MAX_ENTRY_BYTES, TimedAuditEntry, Value, WrappingKeyId};
 use crate::time::Wall;
 
@@ -29,6 +31,9 @@ const MAX_VECTOR: usize = 65_536;
 const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
 /// The maximum number of epoch digests in a message.
 const MAX_EPOCHS: usize = 65_536;
+
+/// A part with fewer compressible cells is sent as it is.
+const MIN_COMPRESSED_CELLS: usize = 16;
 
 /// The most audit entries in one message.
 pub(crate) const MAX_AUDIT_ENTRIES: usize = 512;
@@ -182,13 +187,27 @@ pub fn encode(body: &Body) -> Vec<u8> {
 
 /// Encodes a message as the body of a packet.
 pub fn encode_message(message: &Message) -> Vec<u8> {
+    encode_message_with(message, false)
+}
+
+/// Like [`encode_message`], for a peer that announces [`COMPRESSION`](crate::state::Capability::COMPRESSION).
+pub fn encode_compressed_message(message: &Message) -> Vec<u8> {
+    let cells = message.part.iter().flat_map(|part| &part.cells);
+    encode_message_with(message, cells.filter(|(key, _)| is_compressible(key)).count() >= MIN_COMPRESSED_CELLS)
+}
+
+fn is_compressible(key: &CellId) -> bool {
+    COMPRESSED_COLLECTIONS.contains(&key.collection)
+}
+
+fn encode_message_with(message: &Message, compresses_part: bool) -> Vec<u8> {
     let mut replicas = replica_table(message);
     let capacity = estimated_size(message) + 32 + 32 * replicas.len();
     let table_len = replicas.len();
     let out = encode_into(Vec::with_capacity(capacity), |e| {
         e.array(4)?.u8(VERSION)?.u8(0)?;
         replicas.write(e)?;
-        write_message(e, message, &mut replicas)
+        write_message(e, message, compresses_part, &mut replicas)
     });
     assert_eq!(replicas.len(), table_len, "every replica id was in the table before it was written");
     out
@@ -287,7 +306,12 @@ fn estimated_size(message: &Message) -> usize {
         + 32 * (record_versions.len() + arrivals.len() + epochs)
 }
 
-fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_message(
+    e: &mut Enc<'_>,
+    message: &Message,
+    compresses_part: bool,
+    replicas: &mut ReplicaTable,
+) -> EncodeResult {
     let Message {
         number,
         base,
@@ -333,6 +357,7 @@ fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable
         !audit_entries.is_empty(),
         *audit_stored > 0,
         *wants_pause,
+        compresses_part,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
     e.u8(0)?.u64(*number)?;
@@ -345,11 +370,16 @@ fn write_message(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable
     e.u8(7)?.u64(purge_mark.0)?;
     e.u8(8)?.u64(your_incarnation.0)?;
     e.u8(19)?.u64(*kinds)?;
-    write_optional(e, message, replicas)
+    write_optional(e, message, compresses_part, replicas)
 }
 
 /// Writes the optional fields. A field without a value is left out.
-fn write_optional(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_optional(
+    e: &mut Enc<'_>,
+    message: &Message,
+    compresses_part: bool,
+    replicas: &mut ReplicaTable,
+) -> EncodeResult {
     let Message { resync, changes, buckets, part, want, records, record_versions, arrivals, epochs, answers, .. } =
         message;
     if *resync {
@@ -363,9 +393,10 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, replicas: &mut ReplicaTabl
         e.u8(11)?.array(buckets.len() as u64)?;
         buckets.iter().try_for_each(|digest| e.bytes(&digest.0)?.ok())?;
     }
-    if let Some(part) = part {
-        e.u8(12)?;
-        write_part(e, part, replicas)?;
+    match part {
+        Some(part) if compresses_part => write_compressed_part(e, part, replicas)?,
+        Some(part) => write_part(e.u8(12)?, part, replicas)?,
+        None => {}
     }
     if let Some((delta, next)) = want {
         e.u8(13)?.array(2)?.u64(*delta)?.u32(*next)?;
@@ -428,6 +459,20 @@ fn write_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) ->
     write_vector(e, floor, replicas)?;
     e.array(marks.len() as u64)?;
     marks.iter().try_for_each(|mark| write_mark(e, mark, replicas))?;
+    write_cells(e, cells, replicas)
+}
+
+/// Writes key 26: the part without its compressible cells, and then those cells in compressed form.
+fn write_compressed_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
+    let mut plain = part.clone();
+    let compressible = Vec::from_iter(plain.cells.extract_if(.., |(key, _)| is_compressible(key)));
+    // A peer that was just downgraded skips key 26. It must still see that a delta is in progress.
+    write_part(e.u8(12)?, &DeltaPart::placeholder(), replicas)?;
+    write_part(e.u8(26)?.array(2)?, &plain, replicas)?;
+    e.bytes(&compress(&encode_with(|e| write_cells(e, &compressible, replicas))))?.ok()
+}
+
+fn write_cells(e: &mut Enc<'_>, cells: &[(CellId, Cell<Value>)], replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(cells.len() as u64)?;
     for (key, cell) in cells {
         e.array(3)?;
@@ -477,6 +522,10 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
     let mut message = Message::default();
     let mut seen = 0_u32;
     read_fields(d, |key, d| {
+        // Repeating this key would multiply the limit on decompression.
+        if key == 26 && seen & (1 << 26) != 0 {
+            return Err(WireFault("a message has more than one compressed part"));
+        }
         seen |= 1_u32.checked_shl(key).unwrap_or(0);
         match key {
             0 => message.number = d.u64()?,
@@ -508,6 +557,7 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             23 => message.audit_entries = list(d, MAX_AUDIT_ENTRIES, read_audit_entry)?,
             24 => message.audit_stored = d.u64()?,
             25 => message.wants_pause = d.bool()?,
+            26 => message.part = Some(read_compressed_part(d, table)?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -526,15 +576,29 @@ fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, Wire
     let (index, last, full) = (d.u32()?, d.bool()?, d.bool()?);
     let floor = read_vector(d, table)?;
     let marks = list(d, MAX_VECTOR, |d| read_mark(d, table))?;
-    let cells = list(d, MAX_PART_CELLS, |d| {
+    Ok(DeltaPart { index, last, full, floor, marks, cells: read_cells(d, table, MAX_PART_CELLS)? })
+}
+
+fn read_compressed_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, WireFault> {
+    expect_array_len(d, 2)?;
+    let mut part = read_part(d, table)?;
+    let (encoded, max_cells) = (decompress(d.bytes()?)?, MAX_PART_CELLS - part.cells.len());
+    mutate!(CompressedCellsDropped, { return Ok(part) });
+    part.cells.extend(decode_with(&encoded, |d| read_cells(d, table, max_cells))?);
+    // Restores the order of the cut, in which a delta is cheapest to validate.
+    part.cells.sort_by_key(|(key, _)| key.collection);
+    Ok(part)
+}
+
+fn read_cells(d: &mut Decoder<'_>, table: &[ReplicaId], max: usize) -> Result<Vec<(CellId, Cell<Value>)>, WireFault> {
+    list(d, max, |d| {
         if read_array_len(d, 3)? != 3 {
             return Err(WireFault("a cell must have three elements"));
         }
         let key = read_key(d)?;
         let cell = read_cell(d, table)?;
         Ok((key, cell))
-    })?;
-    Ok(DeltaPart { index, last, full, floor, marks, cells })
+    })
 }
 
 fn read_vector(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Vec<(ReplicaId, u64)>, WireFault> {

@@ -9,6 +9,7 @@ pub mod audit_copy;
 mod audit_users;
 mod cell;
 pub mod claim;
+pub mod compression;
 pub mod imports;
 pub mod mark;
 pub mod message;

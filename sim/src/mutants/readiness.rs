@@ -16,6 +16,9 @@ pub(super) const MUTANTS: &[CatalogueEntry] = &[
     bug("slow-transfer-counts-as-done", Core(SlowTransferCountsAsDone), BySeeds(541))
         .does("A node serves while its first transfer is still in progress.")
         .breaks("manual: a node that is catching up validates nothing"),
+    bug("compressed-cells-dropped", Core(CompressedCellsDropped), BySeeds(1))
+        .does("A node that catches up loses the cells that were sent in compressed form.")
+        .breaks("protocol: deltas"),
     bug("short-stop-waits", Core(ShortStopWaits), BySeeds(431))
         .does("A node waits for unreachable peers after every restart.")
         .breaks("manual: a node serves without its peers after a short stop"),

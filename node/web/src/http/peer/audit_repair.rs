@@ -11,14 +11,16 @@ use symbolon_core::gossip::audit_repair::{
     is_supported,
 };
 use symbolon_core::request::Actor;
+use symbolon_core::state::Capability;
 use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_core::wire::compression::compress;
 use symbolon_server_base::ports::AuditLog;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use super::query::audit::{KIND, RepairRequest};
+use super::query::audit::{COMPRESSED_KIND, KIND, RepairRequest};
 use crate::http::{App, Responder};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,6 +28,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const TRANSACTION_PAUSE: Duration = Duration::from_millis(10);
 /// A query ends with the entry that exceeds this size, so that it fits its limit after escaping.
 const QUERY_BYTES: usize = 24 << 10;
+/// The same for a peer that accepts compression, which offsets the escaping.
+const COMPRESSED_QUERY_BYTES: usize = 64 << 10;
+/// A smaller query is not worth compressing.
+const MIN_COMPRESSED_BYTES: usize = 4 << 10;
 /// How long one request to leave works on the handover.
 const HANDOVER_STEP: Duration = Duration::from_secs(5);
 
@@ -109,9 +115,17 @@ async fn run_repair_loop(app: Arc<App>, peer: NodeId) {
     }
 }
 
+fn accepts_compression(app: &App, peer: NodeId) -> bool {
+    app.handle.view().shares_capability(peer, Capability::COMPRESSION)
+}
+
 async fn send(app: &App, peer: NodeId, request: RepairRequest) -> Result<Vec<KeyRange>, String> {
     let question = serde_json::to_vec(&request).map_err(|problem| problem.to_string())?;
-    let answer = app.members.send_query(peer, KIND, &question).await.map_err(|silence| silence.to_string())?;
+    let (kind, question) = match question.len() >= MIN_COMPRESSED_BYTES && accepts_compression(app, peer) {
+        true => (COMPRESSED_KIND, compress(&question)),
+        false => (KIND, question),
+    };
+    let answer = app.members.send_query(peer, kind, &question).await.map_err(|silence| silence.to_string())?;
     serde_json::from_slice(&answer).map_err(|problem| problem.to_string())
 }
 
@@ -139,13 +153,14 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
 
 /// Sends one query with the first entries of a range, and returns the key that it reached.
 async fn send_entries(app: &App, peer: NodeId, after: AuditKey, last: AuditKey) -> Result<AuditKey, String> {
+    let max_bytes = if accepts_compression(app, peer) { COMPRESSED_QUERY_BYTES } else { QUERY_BYTES };
     let read = move |log: &dyn AuditLog| {
         let (mut entries, mut bytes, mut reached) = (Vec::new(), 0, None);
         for key in log.keys(after, last, RANGE_KEYS)? {
             let line = log.entry(key)?.filter(|line| line.len() < 2 * MAX_ENTRY_BYTES).unwrap_or_default();
             (bytes, reached) = (bytes + line.len(), Some(key));
             entries.extend(String::from_utf8(line).map(|line| (key.0, line)));
-            if bytes > QUERY_BYTES {
+            if bytes > max_bytes {
                 break;
             }
         }

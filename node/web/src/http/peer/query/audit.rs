@@ -4,11 +4,14 @@ use serde::{Deserialize, Serialize};
 use symbolon_core::gossip::audit_repair::{KeyRange, MAX_RANGES, RANGE_KEYS};
 use symbolon_core::query::Query;
 use symbolon_core::wire::audit_copy::stored_form;
+use symbolon_core::wire::compression::decompress;
 use symbolon_server_base::ports::{AuditLog, StoreError};
 
 use crate::http::App;
 
 pub(in crate::http) const KIND: &str = "audit";
+/// The same query with a compressed request.
+pub(in crate::http) const COMPRESSED_KIND: &str = "audit_compressed";
 
 /// The response lists the ranges that differ, and confirms that the entries are durable.
 #[derive(Default, Serialize, Deserialize)]
@@ -33,8 +36,12 @@ impl App {
 const UNAVAILABLE: &str = "the node's store is unavailable";
 
 pub(super) async fn handle_query(app: &App, query: &Query) -> Result<Vec<u8>, String> {
+    let request = match &*query.kind {
+        COMPRESSED_KIND => decompress(&query.question).map_err(|e| format!("invalid request: {e}"))?,
+        _ => query.question.to_vec(),
+    };
     let RepairRequest { entries, ranges } =
-        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
+        serde_json::from_slice(&request).map_err(|e| format!("invalid request: {e}"))?;
     let (own, mut keys) = (app.handle.view().identity.node, Vec::new());
     for (at_ms, line) in entries {
         // Refusing a damaged entry would block all later ones.

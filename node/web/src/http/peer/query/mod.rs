@@ -41,7 +41,7 @@ async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
         audit_search::KIND => Some(audit_search::handle_query(app, query).await),
         acme::KIND => Some(acme::handle_query(app, query)),
-        audit::KIND => Some(audit::handle_query(app, query).await),
+        audit::KIND | audit::COMPRESSED_KIND => Some(audit::handle_query(app, query).await),
         certificate::KIND => Some(certificate::handle_query(app, query)),
         issuer::KIND => Some(issuer::handle_query(app)),
         policies::KIND => Some(policies::handle_query(app)),
