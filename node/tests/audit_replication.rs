@@ -32,6 +32,33 @@ fn entry_reaches_an_absent_node_and_a_new_database_through_a_third_node() {
     eventually("the author has its entry again", || has_entry(&trio, 0));
 }
 
+/// The import is large enough for compressed transfers, and for a write whose rows are streamed.
+#[test]
+fn import_and_its_entries_reach_an_absent_node_and_survive_its_restart() {
+    let mut trio = TestCluster::start();
+    let file = trio.dir.path().join("users.csv");
+    let rows = Vec::from_iter((0..200).map(|n| format!("u{n},u{n}@example.org"))).join("\n");
+    std::fs::write(&file, format!("username,email\n{rows}\n")).unwrap();
+    let prints_last_user = |trio: &TestCluster, command: &[&str]| {
+        String::from_utf8_lossy(&trio.run(2, command, "").stdout).contains("u199@example.org")
+    };
+    let show_user = ["user", "show", "u199"];
+    trio.stop(2);
+    trio.run_expecting(0, &["import", "csv", file.to_str().unwrap(), "--yes"], "", 0);
+    // After a restart, only repair delivers the entries.
+    trio.stop(0);
+    trio.serve(0);
+    trio.serve(2);
+    eventually("the absent node has the users and the entries", || {
+        prints_last_user(&trio, &show_user) && prints_last_user(&trio, &["audit", "--here", "--subject", "u199"])
+    });
+    for node in 0..3 {
+        trio.stop(node);
+    }
+    trio.serve(2);
+    eventually("the users are on its disk", || prints_last_user(&trio, &show_user));
+}
+
 #[test]
 fn handover_replicates_own_entries_once_and_only_those_expire() {
     let directory = tempfile::tempdir().unwrap();

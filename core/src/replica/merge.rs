@@ -190,7 +190,7 @@ impl Replica {
                 self.upkeep.record_removal();
             }
             self.audit_merged(&changes, &before);
-            self.journal.mark_merged_dirty(changes.put.clone(), &before);
+            self.journal.mark_merged_dirty(&changes.put, &before);
             self.complete_removals(&before, &sender, &changes.put);
         }
         self.record_progress(from);

@@ -52,6 +52,7 @@ pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
 pub use identity::{IDENTITY_BYTES, IdentityKeys};
+pub use parts::RowStream;
 pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
 pub use roster::{ClusterKeyError, cluster_key};
 

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use super::Replica;
 use super::expulsion_notice::ExpelledPeer;
 use super::parts::{CloseOutcome, DeferredEffect};
+use super::{Replica, RowStream, WriteId};
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::state::{CellId, Value};
@@ -17,6 +17,17 @@ const MARKER_TTL: Duration = Duration::from_secs(3600);
 const PURGE_BATCH: usize = 1000;
 
 impl Replica {
+    /// Leaves the cells of large writes out of their batches, to save memory. From now on, the caller must call
+    /// [`Replica::take_row_stream`] for every [`Effect::Write`](super::Effect::Write).
+    pub fn enable_row_streams(&mut self) {
+        self.journal.enable_row_streams();
+    }
+
+    /// Takes the rows that must be committed in the same transaction as this write's batch, and after it.
+    pub fn take_row_stream(&mut self, id: WriteId) -> Option<RowStream> {
+        self.journal.take_row_stream(id)
+    }
+
     /// Writes a cell in this replica's name.
     pub(super) fn write(&mut self, key: CellId, value: Value) {
         self.disown_if_new(&key);

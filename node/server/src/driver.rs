@@ -114,6 +114,7 @@ impl Driver {
         inputs: &mut mpsc::Receiver<DriverInput>,
         stop: &mut watch::Receiver<bool>,
     ) -> ExitReason {
+        self.replica.enable_row_streams();
         self.apply_effects(first);
         let missed = std::mem::take(&mut self.missed);
         std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit_input(input));
@@ -229,7 +230,10 @@ impl Driver {
             match effect {
                 Effect::Write { id, batch } => {
                     self.submitted = id;
-                    self.store.commit(id, batch);
+                    match self.replica.take_row_stream(id) {
+                        Some(stream) => self.store.commit_with_stream(id, batch, stream),
+                        None => self.store.commit(id, batch),
+                    }
                 }
                 // After a failure of the store, nothing of the new incarnation is durable yet, so readers keep the last view of the former one.
                 Effect::Publish(_) if trigger(Mutant::UndurableViewPublished, self.shared.is_down()) => {}

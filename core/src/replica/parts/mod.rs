@@ -20,7 +20,7 @@ pub use forwarded_claims::ForwardedClaims;
 pub use frames::{FrameCodec, Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 pub use journal::{
     AckRequirement, ChangeScope, CloseOutcome, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
-    PurgedEntries, RecordRewrite, WaitingCaller, last_token_expiry_of,
+    PurgedEntries, RecordRewrite, RowStream, WaitingCaller, last_token_expiry_of,
 };
 pub use maintenance::MaintenanceSchedule;
 pub use members::LocalMembership;

@@ -24,7 +24,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::RequestProof;
 use symbolon_core::oauth::ProbeResponse;
-use symbolon_core::replica::{Fact, RecoveredRows, Row, StoreVerifier, WriteId};
+use symbolon_core::replica::{Fact, RecoveredRows, Row, RowStream, StoreVerifier, WriteId};
 use symbolon_core::request::{DirectoryQuery, DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
@@ -234,6 +234,11 @@ pub enum OriginFilter {
 pub trait Store: Send {
     /// Queues a batch; batches become durable in this order, several in one transaction.
     fn commit(&self, id: WriteId, batch: Vec<Row>);
+    /// Like [`Store::commit`], for a batch that continues with `stream`. A store should avoid collecting those rows.
+    fn commit_with_stream(&self, id: WriteId, mut batch: Vec<Row>, stream: RowStream) {
+        batch.extend(stream);
+        self.commit(id, batch);
+    }
     /// Writes a row outside any batch, on a best-effort basis. It is not acknowledged and may be lost.
     fn note(&self, row: Row);
     /// Resolves once all rows passed to [`Store::note`] so far are readable.

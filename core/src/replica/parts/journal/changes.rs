@@ -43,7 +43,7 @@ impl Journal {
     fn mark_cell_dirty(&mut self, key: CellId, id: ReplicaId) {
         self.touch_dependents(&key);
         self.head.update_settings_index(&key);
-        self.pending.cells.insert(key);
+        self.pending.cells.push(key);
         self.pending.vector.insert(id);
         self.pending.triggers.local = true;
     }
@@ -65,12 +65,12 @@ impl Journal {
     }
 
     /// Records the cells and vector entries that a merge changed, so that they are written.
-    pub fn mark_merged_dirty(&mut self, cells: Vec<CellId>, before: &VersionVector) {
+    pub fn mark_merged_dirty(&mut self, cells: &[CellId], before: &VersionVector) {
         cells.iter().for_each(|key| self.touch_dependents(key));
         perform!(SettingsAppliedOnlyLocally, {
             cells.iter().for_each(|key| self.head.update_settings_index(key));
         });
-        self.pending.cells.extend(cells);
+        self.pending.cells.extend_from_slice(cells);
         self.mark_vector_dirty(before, false);
     }
 

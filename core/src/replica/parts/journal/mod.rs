@@ -1,6 +1,7 @@
 //! The journal: the pending state, the durable state, and the writes between them. Only the journal changes replicated state. It
 //! combines all changes of one event into one write, and holds back everything that depends on it.
 
+mod cell_rows;
 mod changes;
 mod derived;
 mod digests;
@@ -8,22 +9,22 @@ mod previous_records;
 mod purged;
 mod write_queue;
 
+pub use cell_rows::RowStream;
 pub use changes::MAX_ENTRY_AHEAD;
 pub use previous_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 pub use purged::PurgedEntries;
 pub use write_queue::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::crdt::{Digest, ReplicaId};
+use crate::crdt::{Digest, DottedStore, ReplicaId};
 use crate::crypto::Crypto;
-use crate::mutants::{Mutant, trigger};
 use crate::replica::recovered::store_digest;
 use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
-use crate::state::{CellId, NodeRecord, View};
+use crate::state::{CellId, NodeRecord, Value, View};
 use crate::time::Wall;
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, MetaRow};
@@ -50,6 +51,10 @@ pub struct Journal {
     /// The signed mark of each entry of the version vector. Those of this node are signed when they are first needed.
     marks: OrdMap<ReplicaId, Mark>,
     writes: WriteQueue,
+    /// True if the driver takes the row stream of each write.
+    streams_rows: bool,
+    /// The changed cells and the snapshot of each write whose row stream has not been taken yet.
+    streamed_cells: BTreeMap<WriteId, (Vec<CellId>, DottedStore<CellId, Value>)>,
     /// The reason for the disk failure, after which nothing is written any more.
     failed: Option<Arc<str>>,
     pending: PendingChanges,
@@ -61,7 +66,8 @@ pub struct Journal {
 /// The changes of the current event.
 #[derive(Default)]
 struct PendingChanges {
-    cells: BTreeSet<CellId>,
+    /// May contain duplicates.
+    cells: Vec<CellId>,
     vector: BTreeSet<ReplicaId>,
     rows: Vec<Row>,
     meta: bool,
@@ -101,6 +107,8 @@ pub enum CloseOutcome {
 /// A write whose view is not complete yet.
 pub struct DraftWrite {
     batch: Vec<Row>,
+    /// The changed cells, if their rows are not in the batch.
+    streamed: Option<Vec<CellId>>,
     triggers: WriteTriggers,
     deferred: Vec<DeferredEffect>,
     /// The keys that verify tokens, and those that sign, must be determined again.
@@ -133,6 +141,8 @@ impl Journal {
             digests: ViewDigests::default(),
             marks,
             writes: WriteQueue::default(),
+            streams_rows: false,
+            streamed_cells: BTreeMap::new(),
             failed: None,
             pending: PendingChanges::default(),
             purged,
@@ -246,17 +256,26 @@ impl Journal {
             return CloseOutcome::Refused(deferred);
         }
         let mut batch = rows;
-        batch.extend(cells.iter().map(|key| self.cell_row(key)));
+        let streamed = self.add_cell_rows(cells, &mut batch);
         batch.extend(vector.into_iter().map(|replica| self.mark_row(replica)));
         self.active_at = local.active_at;
         batch.push(self.meta_row(local));
         let triggers = WriteTriggers { upkeep: keys || wrapping || records, ..triggers };
-        CloseOutcome::Draft(DraftWrite { batch, triggers, deferred, keys, wrapping, sealing: keys || records })
+        CloseOutcome::Draft(DraftWrite {
+            batch,
+            streamed,
+            triggers,
+            deferred,
+            keys,
+            wrapping,
+            sealing: keys || records,
+        })
     }
 
     /// Issues a write, once its view is complete.
-    pub fn submit(&mut self, DraftWrite { batch, triggers, deferred, .. }: DraftWrite) -> Effect {
+    pub fn submit(&mut self, DraftWrite { batch, streamed, triggers, deferred, .. }: DraftWrite) -> Effect {
         let id = self.writes.push(Arc::new(self.head.clone()), triggers, deferred);
+        self.streamed_cells.extend(streamed.map(|changed| (id, (changed, self.head.cells.clone()))));
         Effect::Write { id, batch }
     }
 
@@ -285,15 +304,6 @@ impl Journal {
             }
         }
         self.marks.clone()
-    }
-
-    fn cell_row(&self, key: &CellId) -> Row {
-        let (row, value) = (row::cell_key(key), self.head.cells.get(key).map(row::encode_cell));
-        let value = match trigger(Mutant::SecretInRow, key.collection.is_secret()) {
-            true => value.map(|cell| row::encode_encrypted_cell(&self.keys.seal_cell(&self.crypto, &row, &cell))),
-            false => value,
-        };
-        Row { table: Table::Cells, key: row, value }
     }
 
     fn mark_row(&self, replica: ReplicaId) -> Row {

@@ -1,6 +1,7 @@
 //! The thread that writes to the database. All waiting writes share one transaction, and so one sync. After an error
 //! it writes nothing more.
 
+use std::borrow::Borrow;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -8,7 +9,7 @@ use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
 use symbolon_core::mutants::mutate;
-use symbolon_core::replica::{Row, StoreVerifier, Table, WriteId};
+use symbolon_core::replica::{Row, RowStream, StoreVerifier, Table, WriteId};
 use symbolon_core::wire::row::META_KEY;
 use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
@@ -31,7 +32,7 @@ pub(super) struct StoreWriter {
 }
 
 enum WriterCommand {
-    Commit(WriteId, Vec<Row>),
+    Commit(WriteId, Vec<Row>, Option<RowStream>),
     BestEffort(Row),
     /// Signals when all earlier commands have been written.
     Flush(oneshot::Sender<()>),
@@ -57,7 +58,11 @@ impl StoreWriter {
 impl Store for StoreWriter {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         // This fails only if the thread has ended, and then the error was already reported.
-        self.commands.send(WriterCommand::Commit(id, batch)).ok();
+        self.commands.send(WriterCommand::Commit(id, batch, None)).ok();
+    }
+
+    fn commit_with_stream(&self, id: WriteId, batch: Vec<Row>, stream: RowStream) {
+        self.commands.send(WriterCommand::Commit(id, batch, Some(stream))).ok();
     }
 
     fn note(&self, row: Row) {
@@ -143,9 +148,9 @@ fn write(
         let mut closing = None;
         while let Some(command) = next.take() {
             match command {
-                WriterCommand::Commit(id, batch) => {
-                    rows += batch.len();
-                    group.push((id, batch));
+                WriterCommand::Commit(id, batch, stream) => {
+                    rows += batch.len() + stream.as_ref().map_or(0, |stream| stream.size_hint().0);
+                    group.push((id, batch.into_iter().chain(stream.into_iter().flatten())));
                 }
                 WriterCommand::BestEffort(row) => {
                     rows += 1;
@@ -161,7 +166,7 @@ fn write(
         }
         let last = group.last().map(|(last, _)| *last);
         if !failed && (last.is_some() || !notes.is_empty()) {
-            match (database.commit(group.iter().flat_map(|(_, batch)| batch).chain(&notes)), last) {
+            match (database.commit_rows(group.into_iter().flat_map(|(_, batch)| batch).chain(notes)), last) {
                 (Ok(()), Some(last)) => reports.send(StoreReport::Written(last)).unwrap_or_default(),
                 (Err(problem), Some(_)) => {
                     (failed, is_indexing) = (true, false);
@@ -226,15 +231,20 @@ impl Database {
     /// # Errors
     /// The transaction failed. Unless it had only audit entries, the database must be reopened before the next commit.
     pub fn commit<'a>(&mut self, rows: impl IntoIterator<Item = &'a Row>) -> rusqlite::Result<()> {
+        self.commit_rows(rows)
+    }
+
+    fn commit_rows(&mut self, rows: impl IntoIterator<Item = impl Borrow<Row>>) -> rusqlite::Result<()> {
         let Database { connection, checksums, peers, .. } = self;
         // A deferred transaction that reads first would fail instead of waiting for another program's write lock.
         let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
-        for row @ Row { table, key, value } in rows {
+        for row in rows {
+            let row @ Row { table, key, value }: &Row = row.borrow();
             match table {
                 Table::Audit => audit_table::insert_entry(&transaction, key, value.as_deref().unwrap_or_default())?,
-                Table::Imports => import_record = value.as_deref(),
-                Table::Meta if key == META_KEY => meta = value.as_deref(),
+                Table::Imports => import_record = value.clone(),
+                Table::Meta if key == META_KEY => meta = value.clone(),
                 _ => {
                     checksums.update_for_row(&transaction, row)?;
                     match value {
@@ -247,12 +257,12 @@ impl Database {
             }
         }
         if changed || meta.is_some() {
-            checksums.store(&transaction, meta)?;
+            checksums.store(&transaction, meta.as_deref())?;
         }
         transaction.commit()?;
         // The record follows the transaction: after a crash between the two, the next start derives it from the database.
         if let Some(record) = import_record {
-            imports::write(&imports::path_for(peers), record);
+            imports::write(&imports::path_for(peers), &record);
         }
         if pinned && let Err(problem) = pins::sync_file(peers, connection) {
             tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
