@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
+use symbolon_core::request::Work;
 
 use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, at, directory, symbolon};
 
@@ -236,24 +237,31 @@ async fn the_key_exchange_is_the_hybrid_one() {
 
 #[tokio::test]
 async fn password_hashes_are_bounded() {
-    let world = TestNode::plain().await;
-    // Each attempt has its own user name, since wrong passwords are limited per user.
-    let names: Vec<String> = (0..120).map(|number| format!("user-{number}")).collect();
-    let attempts: Vec<_> = names.iter().map(|name| world.login(name, "wrong")).collect();
-    let mut busy = 0;
-    let mut wrong = 0;
-    for answer in join_all(attempts).await {
-        match answer.status {
-            401 => wrong += 1,
-            503 => {
-                assert_eq!(answer.header("retry-after"), "1");
-                busy += 1;
-            }
-            status => panic!("{status}: {answer:?}"),
-        }
-    }
-    assert!(wrong > 0 && busy > 0, "{wrong} were checked, {busy} were turned away");
+    let mut pool = None;
+    let world =
+        TestNode::spawn_with(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), |ports| {
+            pool = Some(ports.blocking_pool.clone())
+        })
+        .await;
+    world.ready().await;
+    let pool = pool.expect("the node has a pool");
+    // A job occupies its place from its creation, and does not run until it is polled.
+    let create_job = |_| pool.work(Work::HashPassword { password: String::new().into() });
+    let mut queued = Vec::from_iter((0..257).map(create_job));
+    assert_eq!(world.login("alice", "alice123").await.expect(503).header("retry-after"), "1");
+    queued.truncate(256);
     world.login("alice", "alice123").await.expect(200);
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn simultaneous_sign_ins_wait_for_the_rate_limit_and_only_wrong_ones_count() {
+    let world = TestNode::plain().await;
+    for (password, expected) in [("alice123", [14, 0, 0]), ("wrong", [0, 10, 4])] {
+        let responses = join_all((0..14).map(|_| world.login("alice", password)).collect()).await;
+        let count = |status| responses.iter().filter(|response| response.status == status).count();
+        assert_eq!([200, 401, 429].map(count), expected);
+    }
     world.stop().await;
 }
 

@@ -1,5 +1,5 @@
-//! A thread pool for blocking work, such as password hashing. A limited number of jobs run at once, a few more may
-//! wait, and all others are rejected as overloaded.
+//! A thread pool for blocking work, such as password hashing. A limited number of jobs run at once, a limited
+//! number wait, and all others are rejected as overloaded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,6 +15,8 @@ use tokio::sync::Semaphore;
 
 /// The number of password checks that may wait for each one that can run. A check takes about 20 ms.
 const QUEUED_PER_SLOT: usize = 32;
+/// The queue is never shorter than this, so that a whole office can sign in at once. A waiting check uses no hashing memory.
+const MIN_QUEUED: usize = 256;
 
 /// A pool with a limited number of threads.
 pub struct WorkerPool {
@@ -38,7 +40,7 @@ impl WorkerPool {
         WorkerPool {
             slots: Arc::new(Semaphore::new(slots)),
             pending: Arc::default(),
-            max_pending: slots.saturating_mul(1 + QUEUED_PER_SLOT),
+            max_pending: slots.saturating_mul(1 + QUEUED_PER_SLOT).max(slots.saturating_add(MIN_QUEUED)),
             crypto,
             fetcher,
             directory,

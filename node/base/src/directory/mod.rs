@@ -33,6 +33,8 @@ use server::LdapServers;
 
 /// The number of queries that may wait for each connection to the directory.
 const QUEUED_PER_CONNECTION: usize = 8;
+/// At least this many queries may be pending, so that a whole office can sign in at once.
+const MIN_PENDING: usize = 256;
 
 /// Why the directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +93,7 @@ impl ports::Directory for Ldap {
     fn attest(&self, query: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
         let before = self.in_flight.fetch_add(1, Ordering::Relaxed);
         let in_flight = QueryGuard(self.in_flight.clone());
-        if before >= self.settings.connections.saturating_mul(1 + QUEUED_PER_CONNECTION) {
+        if before >= self.settings.connections.saturating_mul(1 + QUEUED_PER_CONNECTION).max(MIN_PENDING) {
             return Box::pin(std::future::ready(None));
         }
         let (servers, settings, permits) = (self.servers.clone(), self.settings.clone(), self.permits.clone());

@@ -31,6 +31,8 @@ use crate::telemetry::Metrics;
 /// One in this many connections is never used to wait for a password hash, so that app passwords and searches work
 /// during a flood of failed binds.
 const RESERVED_SHARE: usize = 4;
+/// Those requests are quick, so they never need more reserved connections than this.
+const MAX_RESERVED: usize = 32;
 
 /// Decides binds, with the node's rate limits and audit log.
 pub trait Authenticate: Send + Sync {
@@ -101,7 +103,8 @@ impl LdapServer {
         let LdapServer { settings, ports } = self;
         let tls = backend.tls.clone().filter(|_| !ports.is_empty());
         let tls = tls.map(|node| tls::for_ldap(node, settings.allow_tls12));
-        let password_binds = Semaphore::new(settings.connections - settings.connections / RESERVED_SHARE);
+        let reserved = (settings.connections / RESERVED_SHARE).min(MAX_RESERVED);
+        let password_binds = Semaphore::new(settings.connections - reserved);
         let service = Arc::new(LdapService {
             backend,
             settings,

@@ -1,15 +1,19 @@
 //! The rate limit on wrong passwords and second-factor codes. An attempt reserves its tokens before it is checked, and
-//! keeps them only if it turns out to be a wrong guess.
+//! keeps them only if it turns out to be a wrong guess. If unfinished attempts have reserved the last tokens, it waits
+//! for their results.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use symbolon_core::login::LoginFault;
-use symbolon_core::request::{AuditDetails, Context, Outcome, Question};
+use symbolon_core::request::{AuditDetails, Context, Outcome, Question, Unavailable};
 use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
-use symbolon_core::time::Wall;
+use symbolon_core::time::{Tick, Wall};
 use symbolon_server_base::callers::client_network;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
@@ -21,6 +25,9 @@ pub(in crate::http) const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
 /// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
 const GUESSES_FROM_ADDRESS: u64 = 50;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
+/// The most attempts that wait for reserved tokens, and their longest wait.
+const MAX_WAITING: usize = 512;
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Counts wrong passwords and codes.
 pub(in crate::http) struct GuessLimits {
@@ -33,6 +40,11 @@ pub(in crate::http) struct GuessLimits {
     by_browser: Limiter<String>,
     /// How long one of a user's known browsers has to wait, by [`known_browsers_key`]. It is only shown to administrators.
     browser_waits: Limiter<(String, String)>,
+    /// The number of tokens that unfinished attempts have reserved from each bucket. Tokens are taken and returned under
+    /// this lock, so that a bucket never appears exhausted by wrong guesses while a token is being returned.
+    reserved: Mutex<BTreeMap<BucketId, usize>>,
+    attempt_finished: Notify,
+    waiting: Semaphore,
     key: LimitKey,
 }
 
@@ -43,6 +55,9 @@ impl GuessLimits {
             by_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
             by_browser: Limiter::new(GUESS_BURST, key),
             browser_waits: Limiter::new(1, key),
+            reserved: Mutex::default(),
+            attempt_finished: Notify::new(),
+            waiting: Semaphore::new(MAX_WAITING),
             key,
         }
     }
@@ -51,12 +66,76 @@ impl GuessLimits {
     pub(in crate::http) fn key(&self) -> LimitKey {
         self.key
     }
+
+    fn lock_reserved(&self) -> MutexGuard<'_, BTreeMap<BucketId, usize>> {
+        self.reserved.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes a token from each of the source's buckets, or from none.
+    fn try_reserve(&self, source: &AttemptSource, nodes: u64, now: Tick) -> ReserveOutcome {
+        let (mut reserved, buckets) = (self.lock_reserved(), source.buckets());
+        for (index, bucket) in buckets.iter().enumerate() {
+            if !self.take_token(bucket, nodes, now) {
+                buckets[..index].iter().for_each(|bucket| self.return_token(bucket, nodes));
+                return if reserved.contains_key(bucket) {
+                    ReserveOutcome::MustWait
+                } else {
+                    ReserveOutcome::RateLimited
+                };
+            }
+        }
+        buckets.into_iter().for_each(|bucket| *reserved.entry(bucket).or_default() += 1);
+        ReserveOutcome::Reserved
+    }
+
+    fn take_token(&self, bucket: &BucketId, nodes: u64, now: Tick) -> bool {
+        match bucket {
+            BucketId::Browser(cookie) => self.by_browser.try_acquire(cookie.clone(), GUESS_REFILL_MS * nodes, now),
+            BucketId::Name(name) => self.by_name.try_acquire(name.clone(), GUESS_REFILL_MS * nodes, now),
+            BucketId::Network(network) => {
+                self.by_address.try_acquire(*network, GUESS_FROM_ADDRESS_REFILL_MS * nodes, now)
+            }
+        }
+    }
+
+    fn return_token(&self, bucket: &BucketId, nodes: u64) {
+        match bucket {
+            BucketId::Browser(cookie) => self.by_browser.refund(cookie, GUESS_REFILL_MS * nodes),
+            BucketId::Name(name) => self.by_name.refund(name, GUESS_REFILL_MS * nodes),
+            BucketId::Network(network) => self.by_address.refund(network, GUESS_FROM_ADDRESS_REFILL_MS * nodes),
+        }
+    }
+}
+
+enum ReserveOutcome {
+    Reserved,
+    /// A bucket is empty, but unfinished attempts may still return tokens to it.
+    MustWait,
+    RateLimited,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum BucketId {
+    Browser(String),
+    Name(String),
+    Network(IpAddr),
 }
 
 /// Selects the token buckets that an attempt is charged to.
 enum AttemptSource {
     KnownBrowser { cookie: String, all: (String, String) },
     Unknown { name: String, network: Option<IpAddr> },
+}
+
+impl AttemptSource {
+    fn buckets(&self) -> Vec<BucketId> {
+        match self {
+            AttemptSource::KnownBrowser { cookie, .. } => vec![BucketId::Browser(cookie.clone())],
+            AttemptSource::Unknown { name, network } => {
+                [BucketId::Name(name.clone())].into_iter().chain(network.map(BucketId::Network)).collect()
+            }
+        }
+    }
 }
 
 /// Identifies the set of a user's known browsers. A cutoff invalidates their cookies, and so starts a new set.
@@ -75,30 +154,37 @@ pub(in crate::http) struct Reservation {
 impl App {
     /// Reserves the tokens for one attempt to sign in as `user`. `None` if too many guesses were wrong. `browser` is
     /// the verified cookie of a browser that the user signed in with before.
-    pub(in crate::http) fn reserve_guess(
+    pub(in crate::http) async fn reserve_guess(
         &self,
         user: &str,
         browser: Option<String>,
         address: IpAddr,
-    ) -> Option<Reservation> {
-        let (guesses, nodes, now) = (self.guesses.clone(), self.node_count(), self.clock.now().tick);
-        let refill_ms = GUESS_REFILL_MS * nodes;
-        let guesser = if let Some(cookie) = browser {
-            guesses.by_browser.try_acquire(cookie.clone(), refill_ms, now).then_some(())?;
-            AttemptSource::KnownBrowser { cookie, all: known_browsers_key(&self.handle.view(), user) }
-        } else {
-            // A directory ignores the case of names, so all spellings count as one.
-            let (name, network) =
-                (user.to_lowercase(), self.callers.sees_real_addresses().then(|| client_network(address)));
-            guesses.by_name.try_acquire(name.clone(), refill_ms, now).then_some(())?;
-            let address_refill_ms = GUESS_FROM_ADDRESS_REFILL_MS * nodes;
-            if network.is_some_and(|network| !guesses.by_address.try_acquire(network, address_refill_ms, now)) {
-                guesses.by_name.refund(&name, refill_ms);
-                return None;
+    ) -> Result<Option<Reservation>, Unavailable> {
+        let guesser = match browser {
+            Some(cookie) => {
+                AttemptSource::KnownBrowser { cookie, all: known_browsers_key(&self.handle.view(), user) }
             }
-            AttemptSource::Unknown { name, network }
+            None => AttemptSource::Unknown {
+                // A directory ignores the case of names, so all spellings count as one.
+                name: user.to_lowercase(),
+                network: self.callers.sees_real_addresses().then(|| client_network(address)),
+            },
         };
-        Some(Reservation { guesses, guesser, nodes, is_wrong: AtomicBool::new(false) })
+        let (guesses, nodes) = (&self.guesses, self.node_count());
+        let deadline = tokio::time::Instant::now() + WAIT_TIMEOUT;
+        loop {
+            // Subscribe first, so that an attempt that finishes during the check is not missed.
+            let attempt_finished = guesses.attempt_finished.notified();
+            match guesses.try_reserve(&guesser, nodes, self.clock.now().tick) {
+                ReserveOutcome::Reserved => break,
+                ReserveOutcome::RateLimited => return Ok(None),
+                ReserveOutcome::MustWait => {
+                    let _place = guesses.waiting.try_acquire().map_err(|_| Unavailable::Busy)?;
+                    tokio::time::timeout_at(deadline, attempt_finished).await.map_err(|_| Unavailable::Busy)?;
+                }
+            }
+        }
+        Ok(Some(Reservation { guesses: guesses.clone(), guesser, nodes, is_wrong: AtomicBool::new(false) }))
     }
 
     /// When every browser may guess again for this user at this node, if too many guesses were wrong.
@@ -116,19 +202,17 @@ impl App {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        if *self.is_wrong.get_mut() {
-            return;
-        }
-        let refill_ms = GUESS_REFILL_MS * self.nodes;
-        match &self.guesser {
-            AttemptSource::KnownBrowser { cookie, .. } => self.guesses.by_browser.refund(cookie, refill_ms),
-            AttemptSource::Unknown { name, network } => {
-                self.guesses.by_name.refund(name, refill_ms);
-                if let Some(network) = network {
-                    self.guesses.by_address.refund(network, GUESS_FROM_ADDRESS_REFILL_MS * self.nodes);
-                }
+        let mut reserved = self.guesses.lock_reserved();
+        for bucket in self.guesser.buckets() {
+            if !*self.is_wrong.get_mut() {
+                self.guesses.return_token(&bucket, self.nodes);
+            }
+            if let Some(count @ 2..) = reserved.remove(&bucket) {
+                reserved.insert(bucket, count - 1);
             }
         }
+        drop(reserved);
+        self.guesses.attempt_finished.notify_waiters();
     }
 }
 

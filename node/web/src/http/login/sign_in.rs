@@ -276,7 +276,7 @@ impl SignInContext<'_> {
     {
         let app = self.app;
         let known = self.known_browser(user).await?;
-        let Some(reservation) = app.reserve_guess(user, known, self.address) else {
+        let Some(reservation) = app.reserve_guess(user, known, self.address).await? else {
             let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
                  minutes, or use another browser in which the user has signed in before";
             app.audit_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), why);

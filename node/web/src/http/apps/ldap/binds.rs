@@ -23,8 +23,8 @@ use crate::http::middleware::limit::Limiter;
 /// Account passwords that are checked at one time. This leaves most of the hashing queue to browsers, and is less than
 /// [`GUESS_BURST`], so that concurrent correct binds cannot reserve all of a user's attempts.
 const CONCURRENT_CHECKS: usize = 8;
-/// The longest wait for one of these places.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The longest wait for one of these places. It covers a full queue of first sign-ins with imported hashes.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Mail clients bind constantly, so one user's successful binds to one app are recorded no more often than this.
 const AUDIT_INTERVAL_MS: u64 = 3_600_000;
 
