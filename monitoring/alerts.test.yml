@@ -216,3 +216,28 @@ tests:
       - alertname: SymbolonUnconfirmed
         eval_time: 5m
         exp_alerts: []
+
+  - name: one burst of refused sign-ins or binds alerts for ten minutes
+    interval: 1m
+    input_series:
+      - series: 'symbolon_sign_ins_total{job="symbolon", instance="n1", way="password", outcome="busy"}'
+        values: '0 0 40x20'
+      - series: 'symbolon_ldap_requests_total{job="symbolon", instance="n2", operation="bind", result="busy"}'
+        values: '_ _ 40x20'
+    alert_rule_test:
+      - alertname: SymbolonSignInsBusy
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, severity: warning}
+            exp_annotations:
+              summary: "n1 is refusing sign-ins because it is overloaded"
+              description: "Check for a password-guessing attack. If the load is legitimate, raise `limits.password_hashes` or add a node."
+              runbook: docs/operate/alerts.md#sign-ins-refused-as-busy
+          - exp_labels: {job: symbolon, instance: n2, severity: warning}
+            exp_annotations:
+              summary: "n2 is refusing sign-ins because it is overloaded"
+              description: "Check for a password-guessing attack. If the load is legitimate, raise `limits.password_hashes` or add a node."
+              runbook: docs/operate/alerts.md#sign-ins-refused-as-busy
+      - alertname: SymbolonSignInsBusy
+        eval_time: 15m
+        exp_alerts: []

@@ -153,6 +153,20 @@ groups:
           description: "This may be a password-guessing attack. `symbolon audit --since 1h` shows the source addresses and the targeted users."
           runbook: docs/operate/alerts.md#password-guessing
 
+      - alert: SymbolonSignInsBusy
+        # The LDAP series appears only with its first refusal, which `increase` would miss.
+        expr: >-
+          sum by (job, instance) (
+          increase(symbolon_sign_ins_total{outcome="busy"}[10m])
+          or (symbolon_ldap_requests_total{result="busy"} unless symbolon_ldap_requests_total{result="busy"} offset 10m)
+          or increase(symbolon_ldap_requests_total{result="busy"}[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is refusing sign-ins because it is overloaded"
+          description: "Check for a password-guessing attack. If the load is legitimate, raise `limits.password_hashes` or add a node."
+          runbook: docs/operate/alerts.md#sign-ins-refused-as-busy
+
       - alert: SymbolonDirectoryUsersMissing
         expr: symbolon_alarm{alarm="directory_users_missing"} == 1
         labels:

@@ -50,8 +50,8 @@ impl SignInMethod {
     /// Outcomes whose first event should raise an alert. Their counters begin at zero.
     fn initial_outcomes(self) -> &'static [&'static str] {
         match self {
-            SignInMethod::Password => &[OK, "bad_credentials", "too_many_guesses"],
-            SignInMethod::Directory => &[OK, "bad_credentials", "too_many_guesses", "directory_silent"],
+            SignInMethod::Password => &[OK, "bad_credentials", "too_many_guesses", "busy"],
+            SignInMethod::Directory => &[OK, "bad_credentials", "too_many_guesses", "busy", "directory_silent"],
             SignInMethod::Passkey => &[OK, "bad_passkey"],
             SignInMethod::Provider => &[OK, "provider_silent"],
             SignInMethod::Link => &[OK],
