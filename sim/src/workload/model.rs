@@ -452,10 +452,13 @@ impl Model {
             Condition::Constant(value) => *value,
             Condition::Received(event) => is_certain(*event).then_some(true),
             Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
-            Condition::Both(parts) => match [0, 1].map(|part| self.evaluate(&parts[part], at)) {
-                [Some(false), _] | [_, Some(false)] => Some(false),
-                [first, second] => first.and(second),
+            Condition::Both(parts) => match self.evaluate(&parts[0], at) {
+                Some(false) => Some(false),
+                Some(true) => self.evaluate(&parts[1], at),
+                None => self.evaluate(&parts[1], at).filter(|second| !second),
             },
+            // Most facts are never written, so they skip the iterators below.
+            Condition::Fact(fact) if !self.writes.contains_key(fact) => Some(false),
             Condition::Fact(fact) => {
                 let writes = self.writes_at(fact, at);
                 let certain = || writes.clone().filter(|(event, _)| is_certain(*event));
