@@ -113,28 +113,42 @@ pub(super) fn has_usable_key(keys: &Value) -> bool {
 /// rejected, because that key is no longer secret.
 fn foreign_key(algorithm: &str, key: &Value) -> Option<ForeignKey> {
     let text = |name: &str| key.get(name).and_then(Value::as_str);
-    let bytes = |name: &str| URL_SAFE_NO_PAD.decode(text(name)?).ok();
+    let bytes = |name: &str| decode_key_parameter(text(name)?);
+    // Java's `BigInteger` adds a sign byte (RFC 7518, section 6.3.1.1), which aws-lc rejects.
+    let integer = |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
     let is_suitable = text("use").is_none_or(|used| used == "sig")
         && text("alg").is_none_or(|own| own == algorithm || own == "Ed25519" && algorithm == "EdDSA");
     if !is_suitable || key.get("d").is_some() {
         return None;
     }
     let rsa = || {
-        let (modulus, exponent) = (bytes("n")?, bytes("e")?);
+        let (modulus, exponent) = (integer("n")?, integer("e")?);
         let is_valid = RSA_MODULUS_BYTES.contains(&modulus.len()) && (1..=8).contains(&exponent.len());
         is_valid.then_some(RsaPublicKey { modulus, exponent })
     };
     match (algorithm, text("kty")?, text("crv")) {
         ("ES256", "EC", Some("P-256")) => {
-            let (x, y) = (bytes("x")?, bytes("y")?);
-            let point = [&[4][..], &x, &y].concat();
-            (x.len() == y.len()).then(|| point.try_into().ok()).flatten().map(ForeignKey::Es256)
+            let (x, y) = (pad_coordinate(&integer("x")?)?, pad_coordinate(&integer("y")?)?);
+            [&[4][..], &x, &y].concat().try_into().ok().map(ForeignKey::Es256)
         }
         ("EdDSA", "OKP", Some("Ed25519")) => bytes("x")?.try_into().ok().map(ForeignKey::EdDsa),
         ("RS256", "RSA", _) => rsa().map(ForeignKey::Rs256),
         ("PS256", "RSA", _) => rsa().map(ForeignKey::Ps256),
         _ => None,
     }
+}
+
+/// Decodes base64url. Some providers publish their keys with padding or in standard base64, so both are accepted.
+fn decode_key_parameter(text: &str) -> Option<Vec<u8>> {
+    let text = text.trim_end_matches('=').replace('+', "-").replace('/', "_");
+    URL_SAFE_NO_PAD.decode(text).ok().filter(|bytes| !bytes.is_empty())
+}
+
+/// Pads a P-256 coordinate to 32 bytes. Some libraries omit leading zeros, which affects one key in 128.
+fn pad_coordinate(integer: &[u8]) -> Option<Vec<u8>> {
+    let mut padded = vec![0; 32_usize.checked_sub(integer.len())?];
+    padded.extend_from_slice(integer);
+    Some(padded)
 }
 
 /// The thumbprint of a JWK by RFC 7638, with SHA-256.
@@ -148,4 +162,38 @@ pub(super) fn thumbprint(key: &Value) -> Option<String> {
     let members: Option<Vec<String>> =
         names.iter().map(|name| Some(format!("\"{name}\":{}", Value::from(key.get(*name)?.as_str()?)))).collect();
     Some(URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{{{}}}", members?.join(",")))))
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::engine::general_purpose::STANDARD;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn leading_zeros_neither_change_an_rsa_key_nor_count_toward_its_size() {
+        let parse = |length: usize| {
+            let modulus = STANDARD.encode([vec![0], vec![0xfb; length]].concat());
+            foreign_key("RS256", &json!({ "kty": "RSA", "n": modulus, "e": "AAEAAQ" }))
+        };
+        let expected = RsaPublicKey { modulus: vec![0xfb; 256], exponent: vec![1, 0, 1] };
+        assert_eq!(parse(256), Some(ForeignKey::Rs256(expected)));
+        assert_eq!(parse(255), None);
+    }
+
+    #[test]
+    fn coordinates_are_padded_but_never_truncated() {
+        let parse = |zeros: usize, length: usize| {
+            let coordinate = URL_SAFE_NO_PAD.encode([vec![0; zeros], vec![4; length]].concat());
+            foreign_key("ES256", &json!({ "kty": "EC", "crv": "P-256", "x": coordinate, "y": coordinate }))
+        };
+        let mut point = [4; 65];
+        (point[1], point[33]) = (0, 0);
+        for zeros in 0..3 {
+            assert_eq!(parse(zeros, 31), Some(ForeignKey::Es256(point)));
+        }
+        assert_eq!(parse(0, 33), None);
+        assert_eq!(parse(0, 0), None);
+    }
 }

@@ -181,7 +181,12 @@ pub fn key_set(data: &[u8]) -> bool {
         if let Some(Ok(_)) = answer(PROVIDER.decide_on(&view, &question)) {
             let jwk = key.jwk();
             is_taken = true;
-            let is_there = |known: &Json| known["x"] == jwk["x"] && known["y"] == jwk["y"];
+            let integer = |value: &Json| {
+                let text = value.as_str()?.trim_end_matches('=').replace('+', "-").replace('/', "_");
+                Some(URL_SAFE_NO_PAD.decode(text).ok()?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>())
+            };
+            let is_there =
+                |known: &Json| ["x", "y"].into_iter().all(|name| integer(&known[name]) == integer(&jwk[name]));
             assert!(
                 algorithm == "ES256" && read(text)["keys"].as_array().is_some_and(|keys| keys.iter().any(is_there))
             );
