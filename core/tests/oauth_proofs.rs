@@ -281,3 +281,20 @@ fn client_secret_jwt_authenticates_the_client() {
         assert_eq!(token_by(&world, &hmac_assertion(&secret, "HS256", &world, "c")), Err("invalid_client"));
     }
 }
+
+#[test]
+fn assertion_key_id_is_ignored_if_the_only_registered_key_has_none() {
+    let (mut world, key) = (World::new(), ForeignSigner::new(7));
+    let mut named = key.jwk();
+    named["kid"] = json!("other");
+    for (jwk, is_accepted) in [(key.jwk(), true), (named, false), (ForeignSigner::new(8).jwk(), false)] {
+        let jwks = Some(json!({ "keys": [jwk] }).to_string());
+        world.register("signer", Client { jwks, ..client(ClientAuthMethod::PrivateKeyJwt, &["read"]) });
+        let now = world.now.seconds();
+        let claims = json!({
+            "iss": "signer", "sub": "signer", "aud": ISSUER, "jti": key.fresh_jti(), "iat": now, "exp": now + 60,
+        });
+        let assertion = key.sign(&json!({ "alg": "ES256", "kid": "generated" }), &claims);
+        assert_eq!(token_by(&world, &assertion).is_ok(), is_accepted, "{jwk}");
+    }
+}

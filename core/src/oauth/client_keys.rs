@@ -50,7 +50,11 @@ pub(super) fn is_unavailable(on: &Context<'_>, set: KeySet<'_>) -> bool {
 
 /// Whether a JWS was signed with one of these keys.
 pub(super) fn is_signed_by(on: &Context<'_>, set: KeySet<'_>, jws: &Jws<'_>) -> Result<bool, EarlyExit<OAuthError>> {
-    key_set_matches(on, set, |keys| jws.is_signed_by_one_of(on, keys))
+    key_set_matches(on, set, |keys| match keys["keys"].as_array().map(Vec::as_slice) {
+        // A key from a PEM file has no ID, but the signer's library may still put one in the header.
+        Some([key]) if key.get("kid").is_none() => jws.is_signed_with(on, key),
+        _ => jws.is_signed_by_one_of(on, keys),
+    })
 }
 
 /// Whether one of these keys satisfies `is_wanted`.
