@@ -48,7 +48,7 @@ async fn only_endpoints_for_clients_are_open_to_other_origins() {
             (from_page(&world, method, path).await, from_page(&world, "PATCH", path).await);
         for answer in [preflight, response, wrong_method] {
             assert_eq!(answer.header("access-control-allow-origin"), "*", "{path}: {answer:?}");
-            for header in ["www-authenticate", "dpop-nonce"] {
+            for header in ["www-authenticate", "dpop-nonce", "x-request-id"] {
                 assert!(lists(&answer, "access-control-expose-headers", header), "{path}: {answer:?}");
             }
         }

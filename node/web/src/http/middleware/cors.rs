@@ -26,7 +26,7 @@ pub(in crate::http) fn is_open(path: &str) -> bool {
 /// Makes a response readable. The headers do not depend on the request, because a cache may serve it to any page.
 pub(in crate::http) fn allow_any_origin(headers: &mut HeaderMap) {
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
-    let exposed = HeaderValue::from_static("dpop-nonce, www-authenticate, retry-after");
+    let exposed = HeaderValue::from_static("dpop-nonce, www-authenticate, retry-after, x-request-id");
     headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
 }
 
