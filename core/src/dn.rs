@@ -6,7 +6,7 @@
 pub enum DnSyntax {
     /// For requests to the LDAP server: RFC 4514 with optional spaces, and without multi-valued RDNs or BER values.
     Strict,
-    /// For live directories and certificates. Adds multi-valued RDNs, `;` as a separator, and a backslash before any
+    /// For live directories. Adds multi-valued RDNs, `;` as a separator, and a backslash before any
     /// character. Quotation marks are part of the value, and invalid UTF-8 is replaced.
     Directory,
     /// For LDIF files. Like `Directory`, but values may be quoted (RFC 1779) and must be valid UTF-8, attribute names
