@@ -96,10 +96,14 @@ impl BlockingPool for WorkerPool {
         }
         let (slots, crypto) = (self.slots.clone(), self.crypto.clone());
         Box::pin(async move {
-            let _guard = guard;
-            let _permit = slots.acquire_owned().await.expect("the semaphore is never closed");
+            let permit = slots.acquire_owned().await.expect("the semaphore is never closed");
+            let job = move || {
+                // Hashing continues if the request is dropped, so the job itself must occupy the slot.
+                let _slot = (guard, permit);
+                run_password_work(work, &crypto)
+            };
             // A job that panicked counts as not done.
-            tokio::task::spawn_blocking(move || run_password_work(work, &crypto)).await.ok().flatten()
+            tokio::task::spawn_blocking(job).await.ok().flatten()
         })
     }
 }
