@@ -63,6 +63,8 @@ pub struct Metrics {
     handle: PrometheusHandle,
     requests: [[OnceLock<Counter>; STATUSES.len()]; ROUTES.len()],
     latency: [Histogram; ROUTES.len()],
+    /// The counters of issued tokens by `grant_type`, which spare each request a lookup in the recorder.
+    pub(super) issued_tokens: Vec<(&'static str, Counter)>,
 }
 
 /// How busy the driver is.
@@ -109,8 +111,14 @@ impl Default for Metrics {
             recorder.register_histogram(&key, &METADATA)
         });
         let handle = recorder.handle();
-        let meters =
-            Metrics { recorder, last_snapshot: Mutex::default(), handle, requests: Default::default(), latency };
+        let mut meters = Metrics {
+            recorder,
+            last_snapshot: Mutex::default(),
+            handle,
+            requests: Default::default(),
+            latency,
+            issued_tokens: Vec::new(),
+        };
         meters.init_counters();
         meters
     }

@@ -73,6 +73,11 @@ impl Metrics {
 
     /// Counts a token request by its `grant_type` and outcome.
     pub fn count_token(&self, grant_type: Option<&str>, outcome: &'static str) {
+        if outcome == OK
+            && let Some((_, counter)) = self.issued_tokens.iter().find(|(name, _)| Some(*name) == grant_type)
+        {
+            return counter.increment(1);
+        }
         let grant = grant_type.and_then(Grant::parse).map_or("unknown", grant_label);
         self.count_token_by_method(grant, outcome);
     }
@@ -83,7 +88,7 @@ impl Metrics {
     }
 
     /// Creates the usual counters with the value 0. Prometheus sees no increase in a counter that appears with its first event.
-    pub(super) fn init_counters(&self) {
+    pub(super) fn init_counters(&mut self) {
         for method in SignInMethod::ALL {
             for outcome in method.initial_outcomes() {
                 self.labeled_counter(SIGN_INS, [("way", method.name()), ("outcome", *outcome)]).increment(0);
@@ -91,7 +96,9 @@ impl Metrics {
         }
         self.labeled_counter(SECOND_FACTORS, [("kind", "code"), ("outcome", OK)]).increment(0);
         for grant in grants::ALL {
-            self.labeled_counter(TOKENS_METRIC, [("grant", grant_label(grant)), ("outcome", OK)]).increment(0);
+            let counter = self.labeled_counter(TOKENS_METRIC, [("grant", grant_label(grant)), ("outcome", OK)]);
+            counter.increment(0);
+            self.issued_tokens.push((grant.name, counter));
         }
     }
 }

@@ -15,8 +15,10 @@ mod pages;
 mod peer;
 mod revocation_probe;
 
+use std::cell::RefCell;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, UNIX_EPOCH};
@@ -29,7 +31,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
-use hyper::{Request, Version};
+use hyper::{Method, Request, Version};
 use symbolon_core::crypto::{Crypto, SigningKey};
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
@@ -71,6 +73,8 @@ pub use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
+
+type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Response<Body>> + Send + 'a>>;
 
 /// The state shared by all handlers.
 struct App {
@@ -169,7 +173,7 @@ pub struct HttpOptions {
 pub struct Responder {
     app: Arc<App>,
     router: Router,
-    /// Whether forward auth checks are answered, which bypass the router.
+    /// Whether forward auth checks and token requests are answered, which bypass the router.
     serves_checks: bool,
 }
 
@@ -244,6 +248,21 @@ impl Responder {
     pub fn for_health_checks(&self) -> Responder {
         Responder { app: self.app.clone(), router: build_router(ops::routes(), &self.app), serves_checks: false }
     }
+
+    /// Selects the handler. The two busiest endpoints bypass the router, which allocates for each of its layers.
+    /// Boxing keeps the size of their futures out of all other requests.
+    fn dispatch(&self, request: Request<Incoming>, route: RouteGroup, is_check: bool) -> ResponseFuture<'_> {
+        if !names_one_host(&request) {
+            let error = ApiError::new(400, "invalid", "the request must have exactly one Host header");
+            return Box::pin(std::future::ready(error.into_response()));
+        }
+        let is_token = self.serves_checks && route == RouteGroup::Token && request.method() == Method::POST;
+        match request.extensions().get::<ConnectInfo<SocketAddr>>().copied() {
+            _ if is_check => Box::pin(apps::forward_auth::handle_check(&self.app, request.into_parts().0)),
+            Some(peer) if is_token => Box::pin(public::handle_token_request(&self.app, peer, request.map(Body::new))),
+            _ => Box::pin(server::call_router(self.router.clone(), request)),
+        }
+    }
 }
 
 impl server::Respond for Responder {
@@ -260,15 +279,7 @@ impl server::Respond for Responder {
             let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
             let reader = (!is_check && error::accepts_html(request.headers()))
                 .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
-            let mut response = match names_one_host(&request) {
-                true if is_check => {
-                    catch_panic(apps::forward_auth::handle_check(&self.app, request.into_parts().0)).await
-                }
-                true => catch_panic(server::call_router(self.router.clone(), request)).await,
-                false => {
-                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
-                }
-            };
+            let mut response = catch_panic(self.dispatch(request, route, is_check)).await;
             let content = response.extensions_mut().remove::<error::ErrorContent>();
             let error = content.as_ref().map(|content| content.error);
             if let Some(mut content) = content {
@@ -297,7 +308,7 @@ impl server::Respond for Responder {
 }
 
 /// The method and the path pattern of every route that a node serves.
-pub fn route_list() -> Vec<(hyper::Method, String)> {
+pub fn route_list() -> Vec<(Method, String)> {
     routes(None).into_list()
 }
 
@@ -356,8 +367,19 @@ fn build_router(routes: Routes, app: &Arc<App>) -> Router {
 
 /// The `Date` header (RFC 9110, section 6.6.1), by the node's own clock.
 fn date_header(now: Wall) -> HeaderValue {
-    let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(now.0));
-    HeaderValue::try_from(date.to_string()).expect("a date is text")
+    thread_local! {
+        /// The second that this thread formatted last, and its header.
+        static LAST_DATE: RefCell<Option<(u64, HeaderValue)>> = const { RefCell::new(None) };
+    }
+    LAST_DATE.with_borrow_mut(|last| match last {
+        Some((second, header)) if *second == now.seconds() => header.clone(),
+        _ => {
+            let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(now.0));
+            let header = HeaderValue::try_from(date.to_string()).expect("a date is text");
+            *last = Some((now.seconds(), header.clone()));
+            header
+        }
+    })
 }
 
 /// RFC 9112, section 3.2: a request of HTTP/1.1 has one Host header, and no request has two.
@@ -369,8 +391,7 @@ fn names_one_host(request: &Request<Incoming>) -> bool {
 }
 
 /// A panic in a handler fails only that request.
-async fn catch_panic(answer: impl Future<Output = Response<Body>>) -> Response<Body> {
-    let mut answer = std::pin::pin!(answer);
+async fn catch_panic(mut answer: ResponseFuture<'_>) -> Response<Body> {
     std::future::poll_fn(move |context| {
         match std::panic::catch_unwind(AssertUnwindSafe(|| answer.as_mut().poll(context))) {
             Ok(poll) => poll,

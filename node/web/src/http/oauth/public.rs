@@ -35,10 +35,12 @@ const DPOP: &str = "dpop";
 /// The content type of a signed introspection response (RFC 9701).
 const SIGNED_INTROSPECTION: &str = "application/token-introspection+jwt";
 const FORM: &str = "application/x-www-form-urlencoded";
+/// Initial capacities, so that building a token response does not reallocate.
+const TYPICAL_REPLY_BYTES: usize = 1024;
+const TYPICAL_REPLY_HEADERS: usize = 10;
 
 pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
-        .route("/token", post(issue_token).options(preflight))
         .route("/revoke", post(revoke).options(preflight))
         .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
         .route("/jwks", get(jwks).options(preflight))
@@ -48,13 +50,17 @@ pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
         .route("/par", post(push).options(preflight))
         .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, with_nonce)))
+        .route("/token", post(issue_token).options(preflight))
         .route("/introspect", post(introspect))
 }
 
 /// If the request has a DPoP proof, adds a nonce for the next proof to the response (RFC 9449, section 8.2).
 async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let has_proof = request.headers().contains_key(DPOP);
-    let mut response = next.run(request).await;
+    add_nonce(&app, has_proof, next.run(request).await)
+}
+
+fn add_nonce(app: &App, has_proof: bool, mut response: Response) -> Response {
     let nonce = has_proof.then(|| oauth::fresh_nonce(&app.handle.view(), app.clock.now(), &app.crypto)).flatten();
     if let Some(nonce) = nonce.and_then(|nonce| HeaderValue::try_from(nonce).ok()) {
         response.headers_mut().insert("dpop-nonce", nonce);
@@ -63,13 +69,23 @@ async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -
 }
 
 async fn issue_token(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+    handle_token_request(&app, peer, request).await
+}
+
+/// The token endpoint. Requests reach it without passing the router's layers.
+pub(in crate::http) async fn handle_token_request(
+    app: &App,
+    peer: ConnectInfo<SocketAddr>,
+    request: Request,
+) -> Response {
+    let has_proof = request.headers().contains_key(DPOP);
     let (mut polled, mut grant) = (None, None);
     let question = |presented: ClientRequest| {
         polled = device::poll_key(&presented);
         grant = presented.form.get("grant_type").map(str::to_owned);
         IssueToken(presented)
     };
-    match handle_request(&app, peer, request, question).await {
+    let response = match handle_request(app, peer, request, question).await {
         Ok(issued) => {
             app.meters.count_token(grant.as_deref(), telemetry::OK);
             if let Some(client) = issued.lacks_groups() {
@@ -78,11 +94,12 @@ async fn issue_token(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>,
             render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
         }
         Err(error) => {
-            let error = app.devices.throttle_poll(&app, polled, error);
+            let error = app.devices.throttle_poll(app, polled, error);
             app.meters.count_token(grant.as_deref(), error.error);
-            error_response(&app, error)
+            error_response(app, error)
         }
-    }
+    };
+    add_nonce(app, has_proof, response)
 }
 
 /// The pushed authorization request endpoint (RFC 9126).
@@ -290,8 +307,10 @@ fn authorization_header(headers: &HeaderMap) -> Result<Option<&str>, OAuthError>
 }
 
 pub(in crate::http) fn render(reply: &impl Serialize) -> Response {
-    let body = serde_json::to_vec(reply).expect("replies are made of text and numbers");
+    let mut body = Vec::with_capacity(TYPICAL_REPLY_BYTES);
+    serde_json::to_writer(&mut body, reply).expect("replies are made of text and numbers");
     let mut response = Response::new(Body::from(body));
+    *response.headers_mut() = HeaderMap::with_capacity(TYPICAL_REPLY_HEADERS);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     no_store(response.headers_mut());
     response

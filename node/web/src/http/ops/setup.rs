@@ -99,7 +99,7 @@ impl server::Respond for SetupResponder {
     fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> BoxFuture<Response<Body>> {
         Box::pin(async move {
             let mut response = match names_one_host(&request) {
-                true => catch_panic(server::call_router(self.router.clone(), request)).await,
+                true => catch_panic(Box::pin(server::call_router(self.router.clone(), request))).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
                 }
