@@ -4,8 +4,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use hyper::HeaderMap;
+use hyper::header::{HeaderMap, HeaderName};
 use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::formats::headers::split_header;
 
 /// The first bytes of a version 2 PROXY header.
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
@@ -58,8 +60,7 @@ impl TrustedProxies {
     /// anything before that. So the caller is the last address there that is not a proxy of the configuration.
     pub fn client_address(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
         let mut caller = peer;
-        let lines = headers.get_all("x-forwarded-for").iter().rev();
-        let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
+        let mut hops = split_header(headers, HeaderName::from_static("x-forwarded-for"), b',').rev();
         while self.is_proxy(caller.ip())
             && let Some(next) = hops.next().and_then(parse_forwarded_address)
         {
@@ -195,3 +196,22 @@ pub fn client_network(address: IpAddr) -> IpAddr {
 // Released names.
 #[doc(hidden)]
 pub use self::{PROXY_UNKNOWN_HEADER as NOBODY_BEHIND, TrustedProxies as Callers, parse_proxy_header as named};
+
+#[cfg(test)]
+mod tests {
+    use hyper::header::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn non_ascii_hop_hides_only_the_hops_before_it() {
+        let trusted = TrustedProxies { proxies: vec![Network::parse("10.0.0.0/8").unwrap()], ..Default::default() };
+        for (line, expected) in
+            [(&b"\xff, 192.0.2.1, 10.0.0.2"[..], "192.0.2.1"), (&b"192.0.2.1, \xff, 10.0.0.2"[..], "10.0.0.2")]
+        {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-forwarded-for", HeaderValue::from_bytes(line).unwrap());
+            assert_eq!(trusted.client_address("10.0.0.1:1".parse().unwrap(), &headers).ip().to_string(), expected);
+        }
+    }
+}

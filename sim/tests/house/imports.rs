@@ -147,7 +147,8 @@ const BASE: Layers = &[
     &["ports"],
     &["config"],
     &["crypto"],
-    &["callers", "formats", "permissions"],
+    &["callers"],
+    &["formats", "permissions"],
 ];
 
 /// The parts of the replica. Each gets what it needs as arguments.

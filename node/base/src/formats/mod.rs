@@ -1,6 +1,7 @@
-//! Parses and formats dates, distinguished names, mail messages and URLs, without I/O.
+//! Parses and formats dates, distinguished names, HTTP headers, mail messages and URLs, without I/O.
 
 pub mod date;
 pub mod dn;
+pub mod headers;
 pub mod mail_message;
 pub mod urls;

@@ -11,6 +11,8 @@ use hyper::http::response::Parts;
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
 
+use crate::formats::headers::split_header;
+
 /// The shortest interval between requests for a document of a client or a trusted issuer.
 pub(super) const MIN_INTERVAL: Duration = Duration::from_secs(10);
 /// How long an expired copy is used while it cannot be refreshed.
@@ -119,9 +121,7 @@ impl Document {
     fn parse(headers: &HeaderMap, body: &[u8], fetched: Instant) -> Option<Document> {
         let text = str::from_utf8(body).ok()?;
         serde_json::from_str::<IgnoredAny>(text.trim_start_matches('\u{feff}')).ok()?;
-        let lines = headers.get_all(CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
-        let directives: Vec<_> =
-            lines.flat_map(|line| line.split(',')).map(|one| one.trim().to_ascii_lowercase()).collect();
+        let directives: Vec<_> = split_header(headers, CACHE_CONTROL, b',').map(str::to_ascii_lowercase).collect();
         let max_ages_s = directives.iter().filter_map(|directive| match directive.as_str() {
             "no-store" | "no-cache" => Some(0),
             other => Some(other.strip_prefix("max-age=")?.trim_matches('"').parse().unwrap_or(0)),
@@ -156,6 +156,7 @@ mod tests {
             ("max-age=x", 10, 1, 3600),
             ("max-age=60, No-Cache", 10, 1, 3600),
             ("no-store, max-age=60", 10, 1, 600),
+            ("note=é, no-store", 10, 1, 600),
         ] {
             for (lifetime, end) in
                 [(TtlBounds::at_most(Duration::from_secs(600)), client_s), (TtlBounds::PROVIDER, provider_s)]

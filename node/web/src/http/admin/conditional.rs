@@ -9,6 +9,7 @@ use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_core::admin::{EditTarget, Precondition, PreconditionFailed};
 use symbolon_core::state::{CollectionInfo, View};
+use symbolon_server_base::formats::headers::split_header;
 
 use super::{Admin, names, settings, users};
 use crate::http::middleware::reply::to_json;
@@ -68,8 +69,7 @@ pub(super) fn preconditions(app: &App, parts: &Parts, target: &str) -> Result<Ve
         if parts.method.is_safe() || !parts.headers.contains_key(&header) {
             continue;
         }
-        let lines = parts.headers.get_all(header).into_iter().map(|line| line.to_str().unwrap_or_default());
-        let tags: Vec<&str> = lines.flat_map(|line| line.split(',')).map(str::trim).collect();
+        let tags: Vec<&str> = split_header(&parts.headers, header, b',').collect();
         // A compressing proxy marks a tag as weak, but it still identifies the same values.
         let revision = |tag: &&str| tag.trim_start_matches("W/").trim_matches('"').to_owned();
         let revisions = (tags != ["*"]).then(|| tags.iter().map(revision).collect());

@@ -16,6 +16,7 @@ use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::request::Actor;
 use symbolon_core::state::View;
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_server_base::formats::headers::split_header;
 use zeroize::Zeroizing;
 
 use super::sign_in::{SignInContext, SignInStep};
@@ -59,8 +60,8 @@ pub(in crate::http) async fn open(app: &App, headers: &HeaderMap, peer: String) 
 }
 
 pub(in crate::http) fn find_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let pairs = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|all| all.split(';'));
-    pairs.filter_map(|pair| pair.trim().split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
+    let pairs = split_header(headers, COOKIE, b';');
+    pairs.filter_map(|pair| pair.split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
 }
 
 async fn login(
@@ -144,4 +145,18 @@ pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
 /// The session cookie of a request.
 pub(in crate::http) fn read_session_cookie(app: &App, headers: &HeaderMap) -> Option<Zeroizing<String>> {
     app.read_cookie(headers, cookie_name(false))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn non_ascii_cookie_does_not_hide_or_replace_another() {
+        let line = HeaderValue::from_bytes(b"city=K\xf6ln; \xc2\xa0id=other; id=own; name=Zo\xc3\xab").unwrap();
+        let mut headers = HeaderMap::new();
+        headers.insert(COOKIE, line);
+        assert_eq!(find_cookie(&headers, "id"), Some("own"));
+        assert_eq!(find_cookie(&headers, "name"), None);
+    }
 }

@@ -9,6 +9,7 @@ use symbolon_core::fault::{Message, Reject};
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{Refusal, Unavailable, UserDenial};
+use symbolon_server_base::formats::headers::split_header;
 
 /// Seconds after which it makes sense to try again.
 const RETRY_S: u32 = 1;
@@ -34,8 +35,7 @@ pub(in crate::http) struct ErrorContent {
 
 /// Whether a browser displays the response to a user. Scripts and other programs expect JSON.
 pub(in crate::http) fn accepts_html(headers: &HeaderMap) -> bool {
-    let accepts = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    accepts.flat_map(|all| all.split(',')).any(|kind| kind.trim().starts_with("text/html"))
+    split_header(headers, ACCEPT, b',').any(|kind| kind.starts_with("text/html"))
 }
 
 impl ApiError {

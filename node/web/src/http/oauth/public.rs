@@ -22,6 +22,7 @@ use symbolon_core::oauth::{
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
+use symbolon_server_base::formats::headers::split_header;
 use symbolon_server_base::telemetry;
 
 use super::device;
@@ -111,8 +112,10 @@ async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, reques
 }
 
 async fn introspect(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
-    let accepted = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    if accepted.split([',', ';']).any(|kind| kind.trim().eq_ignore_ascii_case(SIGNED_INTROSPECTION)) {
+    let wants_signature = split_header(request.headers(), ACCEPT, b',')
+        .filter_map(|range| range.split(';').next())
+        .any(|kind| kind.trim().eq_ignore_ascii_case(SIGNED_INTROSPECTION));
+    if wants_signature {
         return match handle_request(&app, peer, request, |presented| IntrospectSigned(Introspect::new(presented)))
             .await
         {
