@@ -222,6 +222,32 @@ async fn survey_finds_the_same_groups_as_a_sign_in() {
 }
 
 #[tokio::test]
+async fn groups_nested_across_search_bases_are_found() {
+    if !slapd::is_available() {
+        return;
+    }
+    let units =
+        ["a", "b"].map(|unit| format!("dn: ou={unit},{BASE}\nobjectClass: organizationalUnit\nou: {unit}\n\n"));
+    let chain =
+        [("x", "a", "uid=u0"), ("y", "b", "cn=x,ou=a"), ("z", "a", "cn=y,ou=b")].map(|(name, unit, member)| {
+            format!(
+                "dn: cn={name},ou={unit},{BASE}\nobjectClass: groupOfNames\ncn: {name}\nmember: {member},{BASE}\n\n"
+            )
+        });
+    let mapping = format!("recheck_interval_s = 0\ngroups = [\"ou=a,{BASE}\", \"ou=b,{BASE}\"]");
+    let (_slapd, world) = start(&(entries(&[0, 1]) + &units.concat() + &chain.concat()), &mapping).await;
+    let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await];
+    assert_eq!(groups(&world, &cookies).await, json!([["x", "y", "z"], []]));
+
+    let ldap = Ldap::from_settings(&world.settings.directory).expect("valid files").expect("a directory");
+    let mut survey = ldap.survey().expect("LDAP supports rechecks");
+    let batch = survey.look_up(&[uuid(0)]).await.expect("an answer");
+    let single = ldap.attest(DirectoryQuery::Person { subject: uuid(0) }).await;
+    let Some(DirectoryResponse::Person { claims, .. }) = single else { panic!("{single:?}") };
+    assert_eq!(batch.accounts[&uuid(0)], DirectoryAccount::Active(Some(claims)));
+}
+
+#[tokio::test]
 async fn server_without_tls_requires_the_plain_option() {
     if !slapd::is_available() {
         return;

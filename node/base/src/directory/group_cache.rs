@@ -45,12 +45,15 @@ impl GroupCache {
         }
         // In 389 Directory Server, `memberOf` includes nested groups.
         let needs_search = session.kind != ServerKind::Ds389 || !settings.groups_base.is_empty();
-        for base in if needs_search { groups::search_bases(settings) } else { Vec::new() } {
+        if needs_search {
+            let bases = groups::search_bases(settings);
             if session.kind != ServerKind::ActiveDirectory {
-                self.add_direct(session, &base, people, &mut all).await?;
+                for base in &bases {
+                    self.add_direct(session, base, people, &mut all).await?;
+                }
             }
             for (person, found) in people.iter().zip(&mut all) {
-                self.add_indirect(session, &base, person, found).await?;
+                self.add_indirect(session, &bases, person, found).await?;
             }
         }
         Ok(all
@@ -84,11 +87,11 @@ impl GroupCache {
         Ok(())
     }
 
-    /// Adds the primary group of Active Directory, and the groups under `base` that contain the user's groups.
+    /// Adds the primary group of Active Directory, and the groups under `bases` that contain the user's groups.
     async fn add_indirect(
         &mut self,
         session: &mut LdapSession,
-        base: &str,
+        bases: &[String],
         person: &SearchEntry,
         found: &mut FoundGroups,
     ) -> Result<(), String> {
@@ -97,16 +100,20 @@ impl GroupCache {
         if let Some(sid) = groups::primary_group(person).filter(|_| is_active_directory) {
             let filter = format!("(objectSid={sid})");
             next.extend_from_slice(self.cached_search(session, groups::domain_part(&person.dn), &filter).await?);
-            found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
+            for base in bases {
+                found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
+            }
         }
         while let Some(group) = next.pop().filter(|_| found.entries.len() <= MAX_GROUPS) {
             let filter = match is_active_directory {
                 true => format!("({IN_CHAIN}={})", ldap_escape(group.as_str())),
                 false => groups::member_filter(&[group], None),
             };
-            let new = found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
-            // Active Directory has already followed the nesting.
-            next.extend(new.into_iter().filter(|_| !is_active_directory));
+            for base in bases {
+                let new = found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
+                // Active Directory has already followed the nesting.
+                next.extend(new.into_iter().filter(|_| !is_active_directory));
+            }
         }
         Ok(())
     }

@@ -46,13 +46,14 @@ pub(super) async fn resolve(
     }
     let mut found = FoundGroups::default();
     found.add(attribute_values(user, &settings.groups_attribute));
-    for base in search_bases(settings) {
-        match session.kind {
-            ServerKind::ActiveDirectory => found.add_in_chain(session, &base, user).await?,
-            ServerKind::Ds389 | ServerKind::Generic => {
-                found.add_nested_groups(session, &base, user, settings).await?
+    let bases = search_bases(settings);
+    match session.kind {
+        ServerKind::ActiveDirectory => {
+            for base in &bases {
+                found.add_in_chain(session, base, user).await?;
             }
         }
+        ServerKind::Ds389 | ServerKind::Generic => found.add_nested_groups(session, &bases, user, settings).await?,
     }
     let groups = found.apply_mappings(settings);
     for group in &groups.ignored {
@@ -120,7 +121,7 @@ impl FoundGroups {
     async fn add_nested_groups(
         &mut self,
         session: &mut LdapSession,
-        base: &str,
+        bases: &[String],
         user: &SearchEntry,
         settings: &config::DirectorySettings,
     ) -> Result<(), String> {
@@ -133,7 +134,11 @@ impl FoundGroups {
         for _ in 0..MAX_DEPTH {
             let mut found = Vec::new();
             for batch in next.chunks(GROUPS_PER_SEARCH) {
-                found.extend(search(session, base, &member_filter(batch, uid.take())).await?);
+                let filter = member_filter(batch, uid.take());
+                // A group under one base can be a member of a group under any other.
+                for base in bases {
+                    found.extend(search(session, base, &filter).await?);
+                }
             }
             next = self.add(found.iter().map(String::as_str));
             if next.is_empty() {
