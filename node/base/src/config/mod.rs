@@ -301,7 +301,13 @@ impl Settings {
     }
 
     pub(crate) fn resolve_paths(&mut self, base: &Path) {
-        let plain = [&mut self.data_dir, &mut self.identity_file, &mut self.tls_cert, &mut self.tls_key];
+        let plain = [
+            &mut self.data_dir,
+            &mut self.identity_file,
+            &mut self.tls_cert,
+            &mut self.tls_key,
+            &mut self.kubernetes_token_file,
+        ];
         let optional = [
             &mut self.identity_key_file,
             &mut self.backup_dir,
