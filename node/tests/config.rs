@@ -315,3 +315,11 @@ fn relative_token_file_is_beside_the_configuration_or_else_in_the_working_direct
     std::fs::write(&beside, "").expect("a writable directory");
     assert_eq!(resolve(), beside);
 }
+
+#[test]
+fn issuer_location_includes_an_empty_cluster_table() {
+    for (text, expected) in [("[cluster]\n[node]", true), ("# [cluster]\n[node]", false)] {
+        let settings = read(text, &[("SYMBOLON_CLUSTER__NAME", "a")]).expect(text);
+        assert_eq!(settings.issuer_place.has_section, expected, "{text}");
+    }
+}

@@ -84,7 +84,16 @@ fn parse_with(
     exists: fn(&Path) -> bool,
 ) -> Result<Settings, Vec<ConfigProblem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
-    let mut reader = ConfigReader { path, text, exists, problems, key_locations: given, upstreams, settings };
+    let mut reader = ConfigReader {
+        path,
+        text,
+        exists,
+        problems,
+        key_locations: given,
+        upstreams,
+        has_cluster_table: false,
+        settings,
+    };
     reader.apply_defaults();
     reader.read_file();
     let environment: Vec<(String, String)> = environment.into_iter().collect();
@@ -105,6 +114,8 @@ struct ConfigReader<'a> {
     key_locations: Vec<(&'static str, ProblemLocation)>,
     /// The upstream providers that were read so far.
     upstreams: Vec<UpstreamDraft>,
+    /// Whether the file has a `[cluster]` table, even an empty one.
+    has_cluster_table: bool,
     settings: Settings,
 }
 
@@ -138,6 +149,7 @@ impl ConfigReader<'_> {
                 tables.iter().for_each(|table| self.read_upstream(name.span(), table));
             }
             DeValue::Table(table) if known => {
+                self.has_cluster_table |= section == "cluster";
                 for (key, value) in table {
                     self.read_entry(format!("{section}.{}", key.get_ref()), key.span(), value);
                 }
@@ -387,10 +399,7 @@ impl ConfigReader<'_> {
         IssuerLocation {
             file: std::path::absolute(self.path).unwrap_or_else(|_| self.path.to_owned()).display().to_string(),
             is_in_file: places().any(is_in_file),
-            has_section: self
-                .key_locations
-                .iter()
-                .any(|(key, place)| key.starts_with("cluster.") && is_in_file(place)),
+            has_section: self.has_cluster_table,
             variable,
         }
     }
