@@ -323,3 +323,18 @@ fn issuer_location_includes_an_empty_cluster_table() {
         assert_eq!(settings.issuer_place.has_section, expected, "{text}");
     }
 }
+
+#[test]
+fn documented_defaults_form_a_valid_configuration() {
+    let mut file = Vec::new();
+    for line in docs::markdown().lines().take_while(|line| !line.starts_with("## [[")) {
+        file.extend(line.strip_prefix("## ").map(str::to_owned));
+        if let Some(row) = line.strip_prefix("| `") {
+            assert_eq!(line.replace("\\|", "").matches('|').count(), 5, "{line}");
+            let cells: Vec<&str> = row.split(" | ").map(|cell| cell.trim_matches('`')).collect();
+            file.push(format!("{} = {}", cells[0], cells[2].replace("\\|", "|")));
+        }
+    }
+    assert!(file.len() > options::all().count());
+    read(&file.join("\n"), &[]).expect("the defaults are valid");
+}

@@ -1,6 +1,6 @@
 //! Generates docs/reference/configuration.md from the table of options, so that the two cannot differ.
 
-use super::options::{self, OptionKind};
+use super::options::{self, OptionKind, OptionValue};
 use super::upstreams;
 
 const INTRODUCTION: &str = "# Configuration
@@ -37,13 +37,14 @@ pub fn markdown() -> String {
 }
 
 fn table_row(name: &str, kind: OptionKind, default: Option<&str>, meaning: &str) -> String {
-    let default = match (default, kind) {
-        (None, _) => "required".to_owned(),
-        (Some(""), OptionKind::List) => "`[]`".to_owned(),
-        (Some(default), OptionKind::Flag | OptionKind::Number { .. }) => format!("`{default}`"),
-        (Some(default), OptionKind::Text | OptionKind::Path | OptionKind::Choice(_) | OptionKind::List) => {
-            format!("`\"{default}\"`")
-        }
+    let default = match default.map(|text| kind.parse(text).expect("every default is valid")) {
+        None => "required".to_owned(),
+        Some(OptionValue::Flag(flag)) => format!("`{flag}`"),
+        Some(OptionValue::Number(number)) => format!("`{number}`"),
+        Some(OptionValue::Text(text)) => format!("`{text:?}`"),
+        Some(OptionValue::List(items)) => format!("`{items:?}`"),
     };
+    // A pipe ends a table cell, even inside a code span.
+    let [default, meaning] = [default.as_str(), meaning].map(|cell| cell.replace('|', "\\|"));
     format!("| `{name}` | {} | {default} | {meaning} |\n", kind.describe())
 }
