@@ -218,3 +218,20 @@ fn language_files_and_recipes_name_the_character_and_its_line() {
         assert_eq!((mistakes[0].line, mistakes[0].problem.contains("U+200B")), (line, true), "{mistakes:?}");
     }
 }
+
+#[test]
+fn mail_oauth_secrets_are_checked_like_passwords() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mail = "[mail]\nserver = \"smtps://a\"\nfrom = \"a@a.example\"\nuser = \"a\"\n\
+                oauth_token_url = \"https://a.example/token\"\noauth_client_id = \"a\"\n";
+    for key in ["oauth_client_secret", "oauth_refresh_token"] {
+        let variable = format!("SYMBOLON_MAIL__{}", key.to_uppercase());
+        for (secret, warnings) in [("hunter2\r\n", 0), ("hunter2\u{200b}", 1)] {
+            save(dir.path(), "secret", secret);
+            let from_file = read(dir.path(), format!("{mail}{key}_file = \"secret\""), &[]);
+            for settings in [from_file, read(dir.path(), mail, &[(variable.as_str(), secret)])] {
+                assert_eq!(settings.expect(key).notices.len(), warnings, "{key}: {secret:?}");
+            }
+        }
+    }
+}

@@ -77,7 +77,7 @@ fn part_to_check<'a>(key: &str, value: &'a str) -> Option<&'a str> {
 }
 
 fn is_secret(key: &str) -> bool {
-    key.ends_with("password") || key.ends_with("secret")
+    key.ends_with("password") || key.ends_with("secret") || key.ends_with("refresh_token")
 }
 
 fn severity_for(key: &str, kind: OptionKind, value: &str) -> CharSeverity {
@@ -100,6 +100,8 @@ fn severity_for(key: &str, kind: OptionKind, value: &str) -> CharSeverity {
 pub(super) fn in_secret_files(settings: &Settings) -> Vec<String> {
     let files = [
         ("mail.password_file", &settings.mail.password_file),
+        ("mail.oauth_client_secret_file", &settings.mail.oauth.client_secret_file),
+        ("mail.oauth_refresh_token_file", &settings.mail.oauth.refresh_token_file),
         ("directory.password_file", &settings.directory.password_file),
         ("link.secret_file", &settings.link.secret_file),
         ("link.previous_secret_file", &settings.link.previous_secret_file),
