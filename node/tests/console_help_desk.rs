@@ -225,3 +225,11 @@ async fn removal_from_help_desk_ends_access_immediately() {
     bob.post("/ui/people/eva/link", &[]).await.expect(403);
     assert_eq!(bob.get("/ui/").await.expect(303).header("location"), "/ui/my-apps");
 }
+
+#[tokio::test]
+async fn url_cannot_preselect_the_help_desk_group() {
+    let world = world().await;
+    let mut alice = signed_in(&world, "alice").await;
+    let page = html(&alice.get("/ui/people/new?typed=group%3Dstaff").await.expect(200));
+    assert!(page.contains("value=\"staff\"") && !page.contains("value=\"staff\" checked"), "{page}");
+}

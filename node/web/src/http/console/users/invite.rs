@@ -80,9 +80,10 @@ pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Re
     let query = query.unwrap_or_default();
     let typed = query_param(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
-    // An attacker may have crafted the URL, so it must not preselect the administrators' group.
-    typed.groups.remove(console.view().admin_group());
-    Ok(render(&build_page(&console, &console.view(), typed, FormProblem::default())))
+    // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
+    let view = console.view();
+    typed.groups.retain(|group| !view.confers_role(group));
+    Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
 }
 
 fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
