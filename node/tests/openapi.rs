@@ -86,6 +86,8 @@ async fn document_is_complete() {
     assert_eq!(schemas["Client"]["properties"]["client_id"]["type"], "string");
     assert_eq!(schemas["Client"]["required"], json!(["client_id", "client_id_issued_at"]));
     assert_eq!(schemas["ClientProfile"]["additionalProperties"], false);
+    let parameters = document["paths"]["/saml/{id}/sso"]["get"]["parameters"].as_array().expect("parameters");
+    assert!(parameters.iter().any(|one| one["name"] == "RelayState" && one["required"] == false));
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ pub(super) fn identity_provider() -> Vec<Operation> {
     let signing_in = |operation: Operation| {
         failing(operation.responds_as(200, HTML, json!("")).responds_empty(&[303]).responds_as(403, HTML, json!("")))
     };
-    let relay_state = ("RelayState", "A value that the app receives with the response.", json!(""));
+    let relay_state = ("RelayState?", "A value that the app receives with the response.", json!(""));
     let request = ("SAMLRequest", "The AuthnRequest, compressed with DEFLATE and encoded in Base64.", json!(""));
     let form = json!({ "SAMLRequest": "", "RelayState?": "", "*": null });
     vec![
