@@ -10,6 +10,7 @@ use axum::body::Body;
 use http_body_util::BodyExt;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::fault::Reject;
+use symbolon_server_base::callers::client_network;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -95,6 +96,8 @@ impl UploadTracker {
     }
 
     fn begin_upload(&self, address: IpAddr, abort: Arc<Notify>) -> UploadGuard<'_> {
+        // One IPv6 host can use every address of its /64, so they count as one.
+        let address = client_network(address);
         let number = self.with_lock(|open| {
             open.last += 1;
             open.uploads.insert(open.last, Upload { address, bytes: 0, abort: Some(abort) });
@@ -157,4 +160,20 @@ impl Drop for UploadGuard<'_> {
 /// The error for a frame that the node has no capacity to handle.
 pub(in crate::http) fn busy_error() -> ApiError {
     ApiError::new(429, "busy", "too many frames are pending: try again later").retryable()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uploads_from_one_ipv6_network_are_charged_together() {
+        let tracker = UploadTracker::default();
+        let uploads = [("2001:db8:0:1::1", 3), ("2001:db8::1", 2), ("2001:db8::2", 2)].map(|(address, bytes)| {
+            let guard = tracker.begin_upload(address.parse().unwrap(), Arc::default());
+            assert!(tracker.with_lock(|open| open.reserve_bytes(guard.number, bytes)));
+            guard
+        });
+        assert_eq!(tracker.with_lock(|open| open.eviction_candidate()), Some(uploads[1].number));
+    }
 }
