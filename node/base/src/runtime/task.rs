@@ -4,13 +4,9 @@ use std::net::IpAddr;
 use std::pin::Pin;
 
 use tokio::task::JoinHandle;
-use tracing::Instrument;
+use tracing::{Instrument, Level};
 
-use crate::telemetry::{RequestId, request_span};
-
-tokio::task_local! {
-    static REQUEST: (Option<IpAddr>, Option<RequestId>);
-}
+use crate::telemetry::{REQUEST, RequestId, request_span};
 
 /// Runs the work for a client's request, so that its audit entries have the client's address. They and its log lines
 /// also get the request's ID, if it has one.
@@ -19,7 +15,9 @@ pub fn for_client<F: Future>(
     id: Option<RequestId>,
     work: F,
 ) -> impl Future<Output = F::Output> {
-    REQUEST.scope((address, id), work.instrument(request_span(id.as_ref().map(RequestId::as_str))))
+    // Above the debug level, most requests log nothing, so the logger opens the span only when it writes a line.
+    let span = request_span(id.as_ref().filter(|_| tracing::enabled!(Level::DEBUG)).map(RequestId::as_str));
+    REQUEST.scope((address, id), work.instrument(span))
 }
 
 /// The address of the client whose request the current task serves.

@@ -18,7 +18,7 @@ pub use facts::FactLogger;
 pub use info_gauges::InfoGauges;
 pub use log::{LogLevel, start as start_logging};
 pub use meters::{DriverLoad, Metrics, RouteGroup};
-pub(crate) use request_id::request_span;
+pub(crate) use request_id::{REQUEST, request_span};
 pub use request_id::{RequestId, RequestIdGenerator};
 pub use sign_ins::{OK, SignInMethod};
 

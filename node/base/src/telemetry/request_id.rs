@@ -1,8 +1,14 @@
 //! Request IDs, which connect a response with its log lines and audit entries.
 
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tracing::Span;
+
+tokio::task_local! {
+    /// The client's address and the ID of the request that the current task serves.
+    pub(crate) static REQUEST: (Option<IpAddr>, Option<RequestId>);
+}
 
 /// Identifies one HTTP request with 16 hexadecimal digits.
 #[derive(Clone, Copy)]
@@ -41,7 +47,6 @@ impl RequestIdGenerator {
 
 /// The span for the work of a request, or a disabled span for other work.
 pub(crate) fn request_span(id: Option<&str>) -> Span {
-    // The error level keeps the span enabled at every `log.level`. Fields are formatted even if nothing is logged, so
-    // each further field would slow down every request.
+    // The error level keeps the span enabled at every `log.level`.
     id.map_or_else(Span::none, |id| tracing::error_span!(parent: None, "request", %id))
 }
