@@ -441,13 +441,14 @@ impl App {
     where
         Q: Question<Answer = Result<T, OAuthError>>,
     {
-        self.execute_audited_as(actor, request, |_, subject| subject.to_owned()).await
+        self.execute_audited_as(|| actor.clone(), request, |_, subject| subject.to_owned()).await
     }
 
     /// Like [`App::ask_audited`]. `redact` converts the request's subject into the form that the audit log records.
+    /// `actor` is not called for a successful read.
     async fn execute_audited_as<Q, T>(
         &self,
-        actor: Actor,
+        actor: impl Fn() -> Actor,
         request: Q,
         redact: fn(&View, &str) -> String,
     ) -> Result<Result<T, OAuthError>, Unavailable>
@@ -460,13 +461,14 @@ impl App {
             Some(refusal) => (refusal, request.subject()),
             None => {
                 let subject = request.subject();
-                (self.execute_on_replica(actor.clone(), request, None).await?.0, subject)
+                // Boxing keeps the future small for requests that only read.
+                (Box::pin(self.execute_on_replica(actor(), request, None)).await?.0, subject)
             }
         };
         if let Err(error) = &answer
             && Q::is_worth_a_line(&answer)
         {
-            self.note_error(&actor, Q::NAME, redact(&self.handle.view(), &subject), &error.message());
+            self.note_error(&actor(), Q::NAME, redact(&self.handle.view(), &subject), &error.message());
         }
         Ok(answer)
     }

@@ -260,7 +260,7 @@ where
         return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
     }
     let question = question(presentation.with_proof(dpop_proof(&head.headers)?));
-    match app.execute_audited_as(Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
+    match app.execute_audited_as(|| Actor::Anonymous(peer.ip().to_string()), question, audit_client_id).await {
         Ok(answer) => answer,
         Err(unavailable) => Err(OAuthError::temporarily_unavailable(&unavailable.to_string())),
     }
