@@ -203,8 +203,15 @@ pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8;
     let current = registered.map_or(&placeholder.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());
     let (former, until) = former.map_or((&placeholder.0, placeholder.1), |former| (&former.hash, former.until));
-    current.ct_eq(presented)
-        | (former.ct_eq(presented) & Choice::from(u8::from(enforce(Mutant::OldSecretKept, now < until))))
+    hashes_match(current, presented)
+        | (hashes_match(former, presented) & Choice::from(u8::from(enforce(Mutant::OldSecretKept, now < until))))
+}
+
+/// Compares in constant time. It uses words instead of bytes, because each element costs an optimization barrier.
+fn hashes_match(one: &[u8; 32], other: &[u8; 32]) -> Choice {
+    let words =
+        |hash: &[u8; 32]| -> [u64; 4] { std::array::from_fn(|at| u64::from_ne_bytes(hash.as_chunks::<8>().0[at])) };
+    words(one).ct_eq(&words(other))
 }
 
 /// The error for every authentication failure. Like the response time, its text must not reveal the cause.
@@ -259,7 +266,7 @@ fn basic_credentials<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, O
     }
     let joined = Zeroizing::new(STANDARD.decode(encoded.trim_matches(' ')).map_err(|_| malformed())?);
     let colon = joined.iter().position(|byte| *byte == b':').ok_or_else(malformed)?;
-    let id = form_decode(&joined[..colon]).ok_or_else(malformed)?;
+    let mut id = form_decode(&joined[..colon]).ok_or_else(malformed)?;
     let raw = std::str::from_utf8(&joined[colon + 1..]).map_err(|_| malformed())?;
     let raw = Zeroizing::new(raw.to_owned());
     let secret = form_decode(raw.as_bytes()).unwrap_or_else(|| raw.clone());
@@ -268,13 +275,13 @@ fn basic_credentials<'a>(header: &str, form: &Form) -> Result<Credentials<'a>, O
     }
     // Some OAuth libraries send an empty secret for a public client.
     let secret = Some([secret, raw]).filter(|[_, raw]| !raw.is_empty());
-    Ok(Credentials { id: id.to_string().into(), secret, assertion: None })
+    Ok(Credentials { id: std::mem::take(&mut *id).into(), secret, assertion: None })
 }
 
 fn form_decode(encoded: &[u8]) -> Option<Zeroizing<String>> {
     let mut decoded = Zeroizing::new(Vec::with_capacity(encoded.len()));
     form::decode(encoded, &mut decoded)?;
-    std::str::from_utf8(&decoded).ok().map(|text| Zeroizing::new(text.to_owned()))
+    form::into_utf8(decoded).ok()
 }
 
 /// Whether a text can be a client id (RFC 6749, appendix A.1). If not, no peer is asked about it.

@@ -68,7 +68,12 @@ impl Form {
 
     /// The value of a parameter. One without a value counts as left out (RFC 6749, section 3.2).
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.pairs().find(|(n, value)| *n == name && !value.is_empty()).map(|(_, value)| value)
+        // A request looks up dozens of absent parameters, and lengths alone rule out most pairs.
+        let spans = self.spans[..self.len].iter().filter(|span| usize::from(span.middle - span.start) == name.len());
+        spans
+            .map(|span| self.pair_at(*span))
+            .find(|(n, value)| *n == name && !value.is_empty())
+            .map(|(_, value)| value)
     }
 
     /// All values of a parameter that may occur several times, in their order.
@@ -142,6 +147,11 @@ fn escape(text: &str, out: &mut String) {
 
 /// Undoes the form encoding of `encoded` onto the end of `out`; `None` for a broken percent-encoding.
 pub(super) fn decode(encoded: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    // Codes and tokens are long, and have no escapes.
+    if !encoded.contains(&b'%') && !encoded.contains(&b'+') {
+        out.extend_from_slice(encoded);
+        return Some(());
+    }
     let mut rest = encoded;
     while let [byte, tail @ ..] = rest {
         rest = tail;
@@ -180,7 +190,7 @@ fn end_offset(decoded: &[u8]) -> u16 {
     u16::try_from(decoded.len()).expect("decoding never lengthens, and a form has at most 16384 bytes")
 }
 
-fn into_utf8(mut bytes: Zeroizing<Vec<u8>>) -> Result<Zeroizing<String>, OAuthError> {
+pub(super) fn into_utf8(mut bytes: Zeroizing<Vec<u8>>) -> Result<Zeroizing<String>, OAuthError> {
     String::from_utf8(std::mem::take(&mut *bytes)).map(Zeroizing::new).map_err(|error| {
         drop(Zeroizing::new(error.into_bytes()));
         not_utf8()
