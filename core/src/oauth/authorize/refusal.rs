@@ -51,6 +51,8 @@ impl Authorization {
 
     fn refusal_message(&self) -> Option<Message> {
         match self {
+            // A redirect with a code is the usual case, and need not be parsed.
+            Authorization::Back(address) if !address.contains("error=") && !address.contains("response=") => None,
             Authorization::Back(address) => response_error(&Form::read(uri::query(address)?.as_bytes()).ok()?),
             Authorization::Post { fields, .. } => {
                 let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
