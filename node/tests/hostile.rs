@@ -357,15 +357,14 @@ async fn expect_gossip_span(caller: &Caller, cookie_line: &str, log: &std::path:
     tokio::time::timeout(TEST_TIMEOUT, logged).await.expect("a line has the span of the round");
 }
 
-#[tokio::test]
-async fn log_contains_no_secret_at_any_level() {
-    let dir = directory();
+/// Starts a node that writes its log to the file `log`, and waits until it is ready.
+async fn start_with_log(dir: &tempfile::TempDir, level: &str) -> (Process, Caller) {
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");
     let address = free_address().to_string();
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["serve", "--config", &at(dir.path(), "node/symbolon.toml")]);
     command.env("SYMBOLON_HTTP__LISTEN", &address).env("SYMBOLON_HTTP__PLAIN", "true");
-    command.env("SYMBOLON_LOG__LEVEL", "trace").stderr(log.try_clone().expect("a file")).stdout(log);
+    command.env("SYMBOLON_LOG__LEVEL", level).stderr(log.try_clone().expect("a file")).stdout(log);
     let process = Process(command.spawn().expect("it runs"));
     let caller = Caller { address };
     let ready = async {
@@ -374,7 +373,22 @@ async fn log_contains_no_secret_at_any_level() {
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("it gets ready");
+    (process, caller)
+}
 
+#[tokio::test]
+async fn log_has_the_id_of_an_error_page_at_the_default_level() {
+    let dir = directory();
+    let (_process, caller) = start_with_log(&dir, "info").await;
+    let id = between(&caller.ask("GET", "/missing", "Accept: text/html\r\n", None).await, "x-request-id: ", "\r");
+    let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
+    assert!(between(&log, &format!("INFO request{{id={id}}}: "), "\n").contains("status=404"), "{log}");
+}
+
+#[tokio::test]
+async fn log_contains_no_secret_at_any_level() {
+    let dir = directory();
+    let (process, caller) = start_with_log(&dir, "trace").await;
     let login = |password: &str| Some(json!({ "username": "alice", "password": password }));
     caller.ask("POST", "/api/auth/login", "", login("wrong-password")).await;
     let signed = caller.ask("POST", "/api/auth/login", "", login("alice123")).await;
