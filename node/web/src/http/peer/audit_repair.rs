@@ -140,8 +140,12 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
             app.audit_backlogs.record_differences(peer, differing.len());
             for range in differing {
                 let sent = position.insert(range.after);
-                while *sent < range.last {
-                    *sent = send_entries(app, peer, *sent, range.last).await?;
+                // Only the keys that were compared: entries that arrive meanwhile may come from this very peer.
+                let mut unsent =
+                    Vec::from_iter(keys.iter().copied().filter(|key| range.after < *key && *key <= range.last));
+                while let Some(reached) = send_entries(app, peer, unsent.clone()).await? {
+                    *sent = reached;
+                    unsent.retain(|key| *key > reached);
                 }
             }
         }
@@ -151,12 +155,15 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
     Ok(())
 }
 
-/// Sends one query with the first entries of a range, and returns the key that it reached.
-async fn send_entries(app: &App, peer: NodeId, after: AuditKey, last: AuditKey) -> Result<AuditKey, String> {
+/// Sends one query with the first of these entries, and returns the key that it reached, or `None` if there are none.
+async fn send_entries(app: &App, peer: NodeId, keys: Vec<AuditKey>) -> Result<Option<AuditKey>, String> {
+    if keys.is_empty() {
+        return Ok(None);
+    }
     let max_bytes = if accepts_compression(app, peer) { COMPRESSED_QUERY_BYTES } else { QUERY_BYTES };
     let read = move |log: &dyn AuditLog| {
         let (mut entries, mut bytes, mut reached) = (Vec::new(), 0, None);
-        for key in log.keys(after, last, RANGE_KEYS)? {
+        for key in keys {
             let line = log.entry(key)?.filter(|line| line.len() < 2 * MAX_ENTRY_BYTES).unwrap_or_default();
             (bytes, reached) = (bytes + line.len(), Some(key));
             entries.extend(String::from_utf8(line).map(|line| (key.0, line)));
@@ -168,7 +175,7 @@ async fn send_entries(app: &App, peer: NodeId, after: AuditKey, last: AuditKey) 
     };
     let (entries, reached) = app.with_audit_log(read).await?;
     send(app, peer, RepairRequest { entries, ranges: Vec::new() }).await?;
-    Ok(reached.unwrap_or(last))
+    Ok(reached)
 }
 
 /// The progress of a handover, which can take several requests.
