@@ -17,6 +17,8 @@ use tokio::sync::Semaphore;
 const QUEUED_PER_SLOT: usize = 32;
 /// The queue is never shorter than this, so that a whole office can sign in at once. A waiting check uses no hashing memory.
 const MIN_QUEUED: usize = 256;
+/// A job that has waited this long is refused, so that no slot is spent on a sign-in that has already timed out.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A pool with a limited number of threads.
 pub struct WorkerPool {
@@ -63,6 +65,13 @@ impl BlockingPool for WorkerPool {
         Box::pin(async move { fetcher.probe_upstream(call).await })
     }
 
+    fn hash_without_queueing(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        let crypto = self.crypto.clone();
+        Box::pin(
+            async move { tokio::task::spawn_blocking(move || run_password_work(work, &crypto)).await.ok().flatten() },
+        )
+    }
+
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
@@ -96,7 +105,7 @@ impl BlockingPool for WorkerPool {
         }
         let (slots, crypto) = (self.slots.clone(), self.crypto.clone());
         Box::pin(async move {
-            let permit = slots.acquire_owned().await.expect("the semaphore is never closed");
+            let permit = tokio::time::timeout(QUEUE_TIMEOUT, slots.acquire_owned()).await.ok()?.ok()?;
             let job = move || {
                 // Hashing continues if the request is dropped, so the job itself must occupy the slot.
                 let _slot = (guard, permit);

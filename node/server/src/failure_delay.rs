@@ -121,7 +121,7 @@ impl DelayState {
                     hash: hash.text().to_owned(),
                 };
                 let started = self.clock.micros();
-                if self.pool.work(work).await.is_some() {
+                if self.pool.hash_without_queueing(work).await.is_some() {
                     measured.insert(hash.text().to_owned(), self.elapsed_since(started));
                 }
             }

@@ -99,8 +99,9 @@ impl ports::Directory for Ldap {
         let (servers, settings, permits) = (self.servers.clone(), self.settings.clone(), self.permits.clone());
         Box::pin(async move {
             let _in_flight = in_flight;
+            // The wait has its own limit, or a long queue would cancel binds that the directory has already counted.
+            let _permit = tokio::time::timeout(settings.timeout, permits.acquire_owned()).await.ok()?.ok()?;
             let lookup = async {
-                let _permit = permits.acquire_owned().await.expect("the semaphore is never closed");
                 let now = SystemClock::default().now().wall;
                 servers.with_failover(|session| users::look_up(session, &settings, &query, now)).await
             };
@@ -133,7 +134,6 @@ impl ports::Directory for Ldap {
     }
 }
 
-/// The time limit includes the wait for a connection, so that all callers get an error after the same time when the directory is down.
 async fn with_timeout<T>(timeout: Duration, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     let in_time = tokio::time::timeout(timeout, lookup).await;
     in_time.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))

@@ -284,6 +284,11 @@ pub trait BlockingPool: Send + Sync {
     /// Runs a job; `None` if too many are waiting, and this one was not begun.
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>>;
 
+    /// Runs a password job at once, so that its duration can be measured. The caller must run only one at a time.
+    fn hash_without_queueing(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        self.work(work)
+    }
+
     /// Sends a request to an upstream provider for a test: without the cache, and with the response's status.
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         let called = self.work(Work::Call(call));

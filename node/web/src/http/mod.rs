@@ -33,6 +33,7 @@ use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Method, Request, Version};
 use symbolon_core::crypto::{Crypto, SigningKey};
+use symbolon_core::login::LogIn;
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
@@ -73,6 +74,8 @@ pub use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const ASK_TIMEOUT: Duration = Duration::from_secs(15);
+/// The same for a password check. With an imported hash, it waits in the hashing queue twice.
+const PASSWORD_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Response<Body>> + Send + 'a>>;
 
@@ -491,7 +494,8 @@ impl App {
         concern: Option<WriteConcern>,
         is_routine: bool,
     ) -> Result<(AnyResponse, Receipt), Unavailable> {
-        let timeout = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let timeout = if request.name() == LogIn::NAME { PASSWORD_CHECK_TIMEOUT } else { ASK_TIMEOUT };
+        let timeout = timeout + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());

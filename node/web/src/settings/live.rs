@@ -186,6 +186,10 @@ impl Mail for LivePort<dyn Mail> {
 }
 
 impl BlockingPool for LivePort<dyn BlockingPool> {
+    fn hash_without_queueing(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        self.own.hash_without_queueing(work)
+    }
+
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         let Work::AskDirectory(inquiry) = work else { return self.own.work(work) };
         let view = self.settings.handle.view();

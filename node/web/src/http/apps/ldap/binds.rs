@@ -36,14 +36,30 @@ pub(super) struct BindHandler {
     app: Arc<App>,
     checks: Semaphore,
     /// Failed binds with an account password, by user.
-    failures: Limiter<Arc<str>>,
+    failures: Arc<Limiter<Arc<str>>>,
     /// Recorded binds, by user and app.
     recorded: Limiter<(Arc<str>, String)>,
 }
 
-/// A bind, and whether its password has been checked. The response cannot show that: a node that cannot ask
-/// its peers for a newer password is unavailable after a wrong one.
-struct BindAttempt(Bind, Arc<AtomicBool>);
+/// One of a user's attempts. It is returned when dropped, unless it counts as a failure.
+struct BindReservation {
+    failures: Arc<Limiter<Arc<str>>>,
+    user: Arc<str>,
+    refill_ms: u64,
+    counts: AtomicBool,
+}
+
+impl Drop for BindReservation {
+    fn drop(&mut self) {
+        if !*self.counts.get_mut() {
+            self.failures.refund(&self.user, self.refill_ms);
+        }
+    }
+}
+
+/// A bind, with its reservation. The response cannot show whether the password was checked: the check may outlast a
+/// timeout, and a node that cannot ask its peers for a newer password is unavailable after a wrong one.
+struct BindAttempt(Bind, Option<Arc<BindReservation>>);
 
 impl Question for BindAttempt {
     type Answer = <Bind as Question>::Answer;
@@ -64,7 +80,9 @@ impl Question for BindAttempt {
             },
             Outcome::Work(_) => false,
         };
-        self.1.fetch_or(was_checked || on.known.has_wrong_password(), Ordering::Relaxed);
+        if let Some(reservation) = &self.1 {
+            reservation.counts.fetch_or(was_checked || on.known.has_wrong_password(), Ordering::Relaxed);
+        }
         outcome
     }
 }
@@ -75,7 +93,7 @@ impl Authenticate for BindHandler {
             let actor = Actor::Anonymous(caller.to_string());
             match bind.guessed_name().map(|name| self.app.handle.view().resolve_login_name(name)) {
                 Some(user) => self.check_account_password(&actor, bind, user).await,
-                None => self.check_bind(&actor, BindAttempt(bind, Arc::default())).await,
+                None => self.check_bind(&actor, BindAttempt(bind, None)).await,
             }
         }))
     }
@@ -84,7 +102,7 @@ impl Authenticate for BindHandler {
 impl BindHandler {
     pub(super) fn new(app: Arc<App>) -> BindHandler {
         let key = app.guesses.key();
-        let (failures, recorded) = (Limiter::new(GUESS_BURST, key), Limiter::new(1, key));
+        let (failures, recorded) = (Arc::new(Limiter::new(GUESS_BURST, key)), Limiter::new(1, key));
         BindHandler { app, checks: Semaphore::new(CONCURRENT_CHECKS), failures, recorded }
     }
 
@@ -96,12 +114,17 @@ impl BindHandler {
             self.record_failure(actor, &bind.dn, RATE_LIMITED.message);
             return Err(RATE_LIMITED);
         }
-        let was_checked = Arc::new(AtomicBool::new(false));
+        let reservation = Arc::new(BindReservation {
+            failures: self.failures.clone(),
+            user,
+            refill_ms,
+            counts: AtomicBool::new(false),
+        });
         let (password, started) = (bind.password.clone(), self.app.clock.micros());
-        let outcome = self.check_bind(actor, BindAttempt(bind, was_checked.clone())).await;
-        if outcome.is_ok() || !was_checked.load(Ordering::Relaxed) {
-            self.failures.refund(&user, refill_ms);
-        } else {
+        let outcome = self.check_bind(actor, BindAttempt(bind, Some(reservation.clone()))).await;
+        if outcome.is_ok() {
+            reservation.counts.store(false, Ordering::Relaxed);
+        } else if reservation.counts.load(Ordering::Relaxed) {
             self.app.blocking_pool.delay_refusal(password, started).await;
         }
         outcome
